@@ -13,7 +13,7 @@ const folder = mkdtempSync(join(tmpdir(), "gvfx-registry-"));
 const calls = join(folder, "calls");
 const digest = (n: number) => `sha256:${String(n).repeat(64)}`;
 
-/** A double of the engine's program: it writes down what it was asked, and answers as an engine does. */
+/** A double of the Docker CLI that records its calls and responds like a real engine. */
 const program = join(folder, "docker");
 writeFileSync(
   program,

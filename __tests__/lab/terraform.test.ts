@@ -1,4 +1,4 @@
-/** How the lab runs Terraform, with a program in its place that tells whose process group it is in. */
+/** Tests how the lab runs Terraform, using a double that prints its process group. */
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

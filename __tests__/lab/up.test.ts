@@ -55,7 +55,7 @@ describe("steps", () => {
     ]);
     await expect(done).rejects.toThrow("broken");
     expect(order).toEqual(["a begins", "b begins", "b ends"]);
-    // Told at once: what runs beside it may take minutes.
+    // The error is printed at once, because concurrent steps may take minutes.
     expect(lines.map((line) => line.slice("[   0 s] ".length))).toEqual([
       "a ...",
       "b ...",

@@ -1,4 +1,4 @@
-/** Which steps of the migration declare downtime, and which runs leave a claim: the real claims, over doubles. */
+/** Tests which migration steps declare downtime, and which runs leave a claim. Uses the real claims on doubles. */
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { borrowClaim } from "../../scripts/migration/downtime";
 import type { Claim } from "../../scripts/procedure/claims";
@@ -15,7 +15,7 @@ const unreachable = () => Promise.reject(new Error("unreachable"));
 describe("cutover and rollback", () => {
   function createCutover() {
     const [kv, ledger, world] = [new MemoryKv(), new MemoryLedger(), new CutoverDouble()];
-    /** @returns the steps that called the world during a downtime */
+    /** Runs the procedure, and returns the steps that called an external system during a downtime. */
     async function run(direction: "forward" | "roll-back") {
       const steps = new Set<string>();
       let step = "";

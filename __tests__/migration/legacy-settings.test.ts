@@ -185,7 +185,7 @@ describe("the env files of a checkout", () => {
     async (_, input) => {
       const of = parseEnvironment(input.name, input);
       const { tailnetAddress, port } = of.lab!.exchange;
-      // As constructs/lab/outside.ts starts the container.
+      // Uses the variables with which constructs/lab/outside.ts starts the container.
       const { backend, frontend } = legacyEnvironment(
         {
           LEGACY_ENV_BINGX_BASE_URL: `http://${tailnetAddress}:${port}`,

@@ -1,4 +1,7 @@
-/** The legacy scripts on their Linux and their macOS path. On Linux, macOS is the lab's doubles of uname and ps, with the real lsof and zsh. */
+/**
+ * Tests the Linux and macOS branches of the legacy scripts. On Linux, macOS is simulated by the lab's doubles of uname
+ * and ps, with the real lsof and zsh.
+ */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -26,7 +29,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
     const children: ChildProcess[] = [];
     const write = (file: string, text: string): void => writeFileSync(join(home, file), text, { mode: 0o755 });
 
-    /** As sshd runs it: by the user's shell, in the home directory, with the system's PATH. */
+    /** Runs a script as sshd does: with the user's shell, in the home directory, with the system's PATH. */
     const run = (script: string): Promise<string[]> => {
       write("planted/ssh", `#!/bin/sh\n# A double of ssh.\ncd && exec "$SHELL" -c "sh -s"\n`);
       const PATH = [join(home, "planted"), ...path, "/usr/bin", "/bin"].join(":");

@@ -6,7 +6,7 @@ import { join, relative, resolve } from "node:path";
 const ROOT = resolve(__dirname, "../..");
 const READS_LINUX_PATH = /\b(readFile|readdir|readlink|open|stat|mkdtemp)(Sync)?\(\s*["`]\/(proc|sys|dev\/shm)\b/;
 
-/** Each does without the file on another system, or measures Linux itself. */
+/** Files that may use Linux-only paths: each has a fallback on other systems, or measures Linux itself. */
 const ALLOWED = [
   "__tests__/lease/runtime/clock.test.ts",
   "scripts/build/bench/lease.mjs",

@@ -1,4 +1,4 @@
-/** Two procedures at once: which is refused, what it is told, and how a claim ends. */
+/** Tests two concurrent procedures: which one is refused, with what message, and how a claim ends. */
 import { install } from "@sinonjs/fake-timers";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../../scripts/command/errors";
@@ -34,7 +34,7 @@ test("what ends with its process is waited for while it is at work, and taken fo
   await expect(claimsIn(beating, "ben@desk").take("cutover", "cutover")).rejects.toThrow(
     /backfill .*anna@laptop, .*2026-02-01 12:00 UTC/,
   );
-  // Nobody beats any more: that process was killed.
+  // The heartbeats have stopped, because that process was killed.
   await other().take("cutover", "cutover");
   expect(JSON.parse(kv.value!)).toMatchObject([{ kind: "cutover", by: "ben@desk" }]);
 });
@@ -67,7 +67,7 @@ test("what mends a gate may be done while a cutover stands still", async () => {
 test("a data move of the release is known by what it wrote", async () => {
   kv.value = "20260101T120000Z on laptop";
   await expect(other().take("import")).rejects.toThrow(/ laptop, .*2026-01-01 12:00 UTC/);
-  // Before it can be taken back, legacy must own the worker.
+  // Legacy must own the worker before the move can be undone.
   await (await other().take("give-legacy")).release();
   await (await claimsIn(kv).take("data-move", "20260101T120000Z")).release();
   expect(kv.value).toBeUndefined();
@@ -120,7 +120,7 @@ describe("downtime", () => {
   });
 });
 
-/** Another client's view while the process of the first claim keeps beating. */
+/** Returns another client's view of the claims, while the first claim's process keeps sending heartbeats. */
 function besideRunning() {
   let beat = 0;
   const read = async () => ((kv.value = kv.value!.replace(/"beat":\d+/, `"beat":${++beat}`)), kv.read());

@@ -31,7 +31,11 @@ export class ProcessDouble {
     return hang();
   };
 
-  /** Lets the fault strike before or after each of these asynchronous methods. @param methods @default all */
+  /**
+   * Injects the fault before or after each of these asynchronous methods.
+   * @param methods
+   * @default all
+   */
   wrap<T extends object>(double: T, methods?: readonly (keyof T)[]): T {
     return new Proxy(double, {
       get: (target, key) => {

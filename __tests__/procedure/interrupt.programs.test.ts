@@ -53,7 +53,7 @@ interface Scenario {
   start(): Promise<unknown>;
   /** Whether trading is stopped, so that a claim must exclude other procedures. */
   needsClaim?(): boolean;
-  /** Does what the operator is told to, and asserts the end state. */
+  /** Follows the instructions printed for the operator, and asserts the end state. */
   recover(choice: { readonly undo: boolean; readonly killed: boolean }): Promise<void>;
   remove?(): void;
 }
@@ -115,7 +115,7 @@ function move(undoing: boolean): Scenario {
   };
 }
 
-/** Every step of a plan, in memory. */
+/** Returns a scenario that runs every step of a restore plan, in memory. */
 function restorePlan(): Scenario {
   const [world, nodes] = [new OperationsDouble(), twoNodes()];
   const start = () =>
@@ -141,7 +141,9 @@ function restorePlan(): Scenario {
 const IN_PLACE = ["--in-place", "--snapshot", "01234567"];
 const UNDO = ["--undo"];
 
-/** The commands, with their shell scripts and the node's mutex, on folders. */
+/**
+ * Returns a scenario that runs the restore commands, with their shell scripts and the node's mutex, on local folders.
+ */
 function restoreCommand(args: readonly string[]): Scenario {
   const nodes = twoNodes(() => current.call());
   const list = (path: string) => (existsSync(nodes.at(path)) ? readdirSync(nodes.at(path)) : []);
@@ -249,7 +251,7 @@ async function play(
   }
 }
 
-// Fewer runs where each starts shells.
+// Scenarios that start shells get fewer runs.
 test.each<readonly [string, number, () => Scenario]>([
   ["cutover", 60, () => cutover("forward")],
   ["rollback", 40, () => cutover("roll-back")],

@@ -1,4 +1,4 @@
-/** One key of Consul in memory, with its check-and-set; and claims on it whose time is the test's. */
+/** One in-memory Consul key with check-and-set, and claims on it that use the test's clock. */
 import { Claims, type ClaimsOptions } from "../../scripts/procedure/claims";
 
 export class MemoryKv {

@@ -1,4 +1,4 @@
-/** Where the authority of Nomad's certificates is known, nobody who plans the other stacks reads foundation's state. */
+/** When Nomad's CA certificate is in a file, planning the other stacks does not read foundation's state. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -76,7 +76,7 @@ test("it is written from foundation's output, and then follows it; where it is n
   expect([await writeCaFile(env, deployer), authorityOf(env)]).toEqual([false, PEM]);
   expect(await followAuthority(env, { outputs: async () => ({ "nomad-ca": PEM + PEM }) })).toBe(true);
   expect(authorityOf(env)).toBe(PEM + PEM);
-  // A command without its environment would be production's.
+  // A suggested command that omitted its environment would run against production.
   await expect(
     writeCaFile({ ...env, name: "staging" }, { outputs: async () => ({}) as Record<string, string> }),
   ).rejects.toThrow(/ nomad-ca.*: GVFX_ENV=staging npm run gvfx -- deploy foundation$/);

@@ -20,7 +20,7 @@ const EDITS: readonly (readonly [string, Record<string, unknown>, readonly Stack
   ["a crypto pair less", { "markets.crypto": production.markets.crypto.slice(1) }, ["app"]],
   ["api tuning", { "tuning.api": { OPS_READ_TIMEOUT_MS: "5000" } }, ["app"]],
   ["worker tuning", { "tuning.worker": { SYNC_CONCURRENCY: "5" } }, ["app"]],
-  // The backup's and the guardian's programs run in it as well.
+  // The backup and guardian programs also run in this image.
   ["the api's image repository", { "images.backend": "registry.example.com/other" }, ["data-plane", "app", "cutover"]],
   ["the gateway's memory", { "resources.gateway.memory": "256MiB" }, ["app"]],
   ["Postgres' shared buffers", { "dataPlane.postgres.sharedBuffers": "1GiB" }, ["data-plane"]],

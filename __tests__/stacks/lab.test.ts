@@ -32,7 +32,7 @@ afterAll(() => rmSync(app.outdir, { recursive: true }));
 
 const names = (list: readonly DockerContainer[]): string[] =>
   list.map(({ name }) => name.replace("gvfx-lab-", "")).sort();
-/** They run tailscaled themselves, as production's do. */
+/** The nodes, which run tailscaled themselves, as in production. */
 const NODES = ["server-1", "server-2", "witness"];
 const MEMBERS = [
   "consul-1",

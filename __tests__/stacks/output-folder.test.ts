@@ -16,7 +16,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** Writes as cdktf does. */
+/** Returns a synth function that writes its output as cdktf does. */
 const synth = (text: string) => (outdir: string) => {
   mkdirSync(join(outdir, "stacks", "app"), { recursive: true });
   writeFileSync(join(outdir, "stacks", "app", "cdk.tf.json"), text);

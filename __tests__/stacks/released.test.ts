@@ -1,4 +1,7 @@
-/** Terraform destroys a resource whose address has gone. The fixture lists what each release synthesized for its production.ts. */
+/**
+ * Terraform destroys a resource whose address disappears. The fixture lists what each release synthesized for its
+ * production.ts.
+ */
 import { STACK_IDS } from "../../contracts/stacks";
 import { parseEnvironment } from "../../environments/parse";
 import first from "../environments/releases/10bdb83.json";

@@ -16,7 +16,7 @@ test.each([
   catalog.push({ field, path, readers: [job], origin: "operator", required, purpose: "a planted defect" });
   try {
     expect(() => declareStacks(new App(), environment)).toThrow(
-      // The app's contract refuses it first.
+      // For the app's secrets, the app's contract fails first.
       path.startsWith("app/")
         ? `${field} is not in the contract`
         : problem("secret-not-delivered", { undelivered: [{ job, field }] }),

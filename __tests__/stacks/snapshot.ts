@@ -11,7 +11,7 @@ import { synthesizeStacks, type StackId } from "./synthesized";
 const files = collectFileReferences(tmpdir());
 const hash = (text: string) => `sha256 ${createHash("sha256").update(text).digest("hex")}`;
 
-/** A job's placement, and hashes of the rest. `npm run render` shows a change in full, in deploy/nomad. */
+/** Reduces a job to its placement and hashes of the rest. `npm run render` shows a change in full, in deploy/nomad. */
 function summarizeJob(key: string, value: unknown): unknown {
   if (key !== "jobspec") return value;
   // Terraform would evaluate these.

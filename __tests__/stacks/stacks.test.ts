@@ -77,7 +77,8 @@ test("a job waits for its deployment, longer than the deployment may take", () =
     expect(job).toMatchObject({ detach: false, json: true });
     const spec = JSON.parse(unescapeTemplates(job.jobspec as string)) as ApiJob;
     const [group] = spec.TaskGroups;
-    // One copy's drain and its successor's start, the least that any deployment may take; and the job's own deadline.
+    // The longer of the job's own deadline and the minimum for any deployment: one replica's drain plus its successor's
+    // start.
     const longest = Math.max(
       group.Update?.ProgressDeadline ?? 0,
       (group.Update?.HealthyDeadline ?? 0) + Math.max(...group.Tasks.map((task) => task.KillTimeout)),

@@ -1,4 +1,4 @@
-/** Synthesizes the four stacks of an environment in memory of a test, and reads them back. */
+/** Synthesizes an environment's four stacks for a test, and reads them back. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Where each door leads to what an environment names by its tailnet address. */
+/** Tests how each `Connection` resolves the tailnet addresses in an environment. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

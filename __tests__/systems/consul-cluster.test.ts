@@ -8,7 +8,7 @@ let answers: (request: SeenRequest) => DoubleAnswer | undefined;
 let consul: Double;
 let kv: ConsulCluster;
 
-/** Consul's KV as it answers one key: a double. */
+/** A double of Consul's KV API for one key. */
 function answer(request: SeenRequest): DoubleAnswer {
   const planted = answers(request);
   if (planted) return planted;

@@ -1,4 +1,7 @@
-/** How requests reach Nomad: by any server that answers. A request that may have been carried out is not repeated. */
+/**
+ * Tests that requests reach Nomad through any available server. A request that may have been carried out is not
+ * repeated.
+ */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Duration } from "../../contracts/units";
@@ -12,7 +15,7 @@ afterEach(async () => {
   }
 });
 
-/** @param answers in turn; "cut" ends the connection once the request was read */
+/** @param answers responses in order; "cut" closes the connection after the request was read */
 async function nomad(...answers: (readonly [status: number, text: string] | "cut")[]) {
   const asked: string[] = [];
   const server = createServer((request, response) => {

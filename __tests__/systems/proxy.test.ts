@@ -1,4 +1,4 @@
-/** HTTPS_PROXY, against a double of a proxy on loopback that leads every tunnel to one local server. */
+/** Tests HTTPS_PROXY against a proxy double on loopback that forwards every tunnel to one local server. */
 import { createServer } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";

@@ -1,4 +1,4 @@
-/** What the real ssh makes of gvfx's arguments and an operator's configuration. `ssh -G` connects to nothing. */
+/** Tests how the real ssh combines gvfx's arguments with an operator's configuration. `ssh -G` connects to nothing. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

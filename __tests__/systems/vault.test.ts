@@ -1,4 +1,4 @@
-/** Vault's answers as OpenBao 2.7.2 gave them: a secret that was deleted, and one with more in it than texts. */
+/** Uses Vault responses recorded from OpenBao 2.7.2: a deleted secret, and a secret with non-string values. */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";

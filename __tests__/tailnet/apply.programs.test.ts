@@ -94,7 +94,7 @@ describeUnless(skipped, "applied by the real provider to a double of Tailscale's
     });
     expect(await plan()).toMatchObject({ status: 0 });
 
-    // A used key is gone from Tailscale: that replaces nothing.
+    // Tailscale deletes a used key. That must not cause any replacement.
     api.keys.clear();
     expect(await plan()).toMatchObject({ status: 0 });
   });

@@ -19,7 +19,7 @@ const [SERVER, APP, DB, WITNESS, LEGACY, STRANGER] = ["server", "app", "db", "wi
   (role) => `tag:gvfx-${role}`,
 );
 
-/** What a device reaches on another, as Tailscale sees it: over all tags of both. */
+/** Returns whether one device can reach another's port. Like Tailscale, it considers all tags of both devices. */
 function deviceReaches(from: readonly string[], to: readonly string[], proto: "tcp" | "udp", port: number): boolean {
   return from.some((src) => to.some((dst) => mayReach(POLICY, src, dst, proto, port)));
 }

@@ -41,7 +41,7 @@ export interface Synthesized {
   readonly resource: Record<string, Record<string, Record<string, unknown>>>;
 }
 
-/** The synthesized stack; `machine` stands for the witness's machine and changes in place with its label. */
+/** Returns the synthesized stack. `machine` represents the witness's machine, and changes in place with its label. */
 export function synthesize(
   environment: TailnetEnvironment,
   { baseUrl = "http://127.0.0.1:1", label = "first" } = {},
@@ -61,7 +61,7 @@ export function synthesize(
   return JSON.parse(Testing.synth(stack, true)) as Synthesized;
 }
 
-/** The stack's locals as a module, with variables in the place of the live policy and devices. */
+/** Returns the stack's locals as a module, with variables instead of the live policy and devices. */
 export function mergeModule(environment: TailnetEnvironment): unknown {
   const locals = JSON.stringify(synthesize(environment).locals)
     .replaceAll(/data\.tailscale_acl\.[\w-]+\.(json|hujson)/g, "var.$1")
@@ -77,7 +77,10 @@ export function mergeModule(environment: TailnetEnvironment): unknown {
   };
 }
 
-/** Outputs of a configuration without resources. A plan knows them all, and an apply would evaluate them once more. */
+/**
+ * Returns the outputs of a configuration without resources. A plan resolves them all; an apply would evaluate them
+ * again.
+ */
 export async function plannedOutputs(folder: TerraformFolder): Promise<Record<string, unknown>> {
   let shown = "";
   for (const args of [["init"], ["plan", "-out=plan"], ["show", "-json", "plan"]]) {

@@ -36,7 +36,7 @@ export class AppDouble {
 export class PlatformDouble {
   readonly kv = new ConsulKv({ [`${KEYS.evidence}/data-move`]: "pass" });
   readonly app = new AppDouble();
-  /** The same object once the data has moved. */
+  /** Legacy's app. It is the same object as `app` once the data has moved. */
   legacy = this.app;
   traffic: "nomad" | "legacy" = "nomad";
   /** Servers that drop connections: "consul-1", "consul-2", "server-1", "server-2", "legacy". */
@@ -65,7 +65,7 @@ export class PlatformDouble {
     for (const name of ["consul-1", "consul-2"]) this.down[isDown ? "add" : "delete"](name);
   }
 
-  /** Without SSH: the route to the database has its own test, with a real Postgres. */
+  /** Returns a connection without SSH. The route to the database has its own test, with a real Postgres. */
   connection(env: Environment = environment): Connection {
     return {
       env,

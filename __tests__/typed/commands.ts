@@ -1,29 +1,32 @@
-/** Every command that a page or a message names, as it is written there. */
+/** Extracts every command that a docs page or a message mentions, exactly as written. */
 import { everyText } from "./texts";
 
 export interface WrittenCommand {
   /** File and line. */
   readonly place: string;
-  /** As written, with ‹…› where a program puts something in. */
+  /** The command as written, with ‹…› for each interpolated value. */
   readonly written: string;
-  /** What GVFX_ENV is set to for it. */
+  /** The value of GVFX_ENV for the command. */
   readonly environment?: string;
-  /** Whether a reader is to type it so: a line of code, or what follows a colon. Else it may be the command's name alone. */
+  /**
+   * Whether the reader should type it as is: it is a line of code, or follows a colon. Otherwise it may be only a
+   * command's name.
+   */
   readonly instruction: boolean;
-  /** As a shell splits it, without the settings before it and without redirections. */
+  /** The command split as by a shell, without leading variable assignments or redirections. */
   readonly words: readonly string[];
 }
 
-/** gvfx is also the name of a namespace and of an alias, and cdktf's a word of sentences. */
+/** Matches the start of a command, but not gvfx as a namespace or alias, or cdktf as a word in a sentence. */
 const PROGRAM =
   /npm run (?:-s |--silent )?[\w:]+|npm (?:start|test|ci)\b|npx (?:--no-install )?(?:gvfx|cdktf)\b|(?<!(?:-namespace|\bmc\b.*) |[\w./@:‹|-])(?:gvfx(?= [a-z‹<…])(?! double of| lab authority)|cdktf(?= (?:deploy|destroy|diff|get|list|synth)\b))/;
-/** In a sentence a command ends with punctuation, or with the word that goes on with the sentence. */
+/** Matches the end of a command in a sentence: punctuation, or a word that continues the sentence. */
 const SENTENCE =
   /[;,.:)!?"](?=\s|$)|\)|\]\(|<\/|(?<=\s)(?:\(|-->|(?:again|and|deploys|for|from a|in|makes|or|printed|read|say|that|where|with|wrote)(?![\w-]))/;
-/** What gvfx or a command does, in a sentence that does not tell to type it: "gvfx gives". Names of commands that end so are none. */
+/** Matches a verb in a descriptive sentence, as in "gvfx gives". Command names that end in "s" are excluded. */
 const VERB =
   /(?<=\s)(?!(?:backups|certificates|close-runs|consul-agents|docs|images|logs|outages|secrets|sections|status)\b)[a-z]{2,}s(?![\w-])/;
-/** In a shell it ends with a comment, the next command or the end of a substitution. */
+/** Matches the end of a command in a shell: a comment, the next command or the end of a substitution. */
 const SHELL = /\s+#(?=\s)|\s{2,}|\s*(?:&&|\|\||;;?)(?=\s|$)|\)"|\s\|\s/;
 
 export function everyCommand(): WrittenCommand[] {
@@ -41,7 +44,10 @@ export function everyCommand(): WrittenCommand[] {
   );
 }
 
-/** @param shell whether the whole is what is typed, if it begins as a command does */
+/**
+ * Returns the commands in a text.
+ * @param shell whether the whole text is shell input, if it starts like a command
+ */
 export function commandsIn(text: string, shell: boolean): Omit<WrittenCommand, "place">[] {
   const found = PROGRAM.exec(text);
   if (!found) return [];
@@ -59,7 +65,7 @@ export function commandsIn(text: string, shell: boolean): Omit<WrittenCommand, "
   return [{ written, instruction, ...(environment && { environment }), words: wordsOf(written) }, ...after];
 }
 
-/** Words of a command, of which ‹…› may be parts. */
+/** Splits a command into words, which may contain ‹…› placeholders. */
 export function wordsOf(written: string): string[] {
   const words = written.replace(/\s[<>]\s+\S+/g, "").match(/(?:‹[^›]*›|"[^"]*"|'[^']*'|[^\s"'‹])+/g) ?? [];
   return words.map((word) => word.replace(/^(["'])(.*)\1$/, "$2"));

@@ -1,4 +1,4 @@
-/** The texts that people read: pages, and the strings of the sources, which messages are made of. */
+/** Collects the texts that people read: docs pages, and the string literals from which messages are built. */
 import { parseSync } from "@swc/core";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +24,7 @@ export interface Text {
   /** File and line. */
   readonly place: string;
   readonly text: string;
-  /** Whether all of it is code. In other texts, code is between backticks. */
+  /** Whether the whole text is code. In other texts, code is between backticks. */
   readonly code: boolean;
 }
 
@@ -75,7 +75,7 @@ function textsOfSource(file: string, source: string): Text[] {
 
 function textOf(node: Node): string | undefined {
   if (node.type === "StringLiteral") return node.value as string;
-  // One without expressions is a type's.
+  // A template literal without `expressions` is a template literal type.
   if (node.type === "TemplateLiteral" && node.expressions)
     return node.quasis
       .map(
@@ -86,7 +86,10 @@ function textOf(node: Node): string | undefined {
   return undefined;
 }
 
-/** What a program puts into a text: gvfx as it is typed, or ‹the words that it may choose from›, where they are known. */
+/**
+ * Returns the text for an interpolated expression: "gvfx" for the CLI's invocation, otherwise ‹its known literal
+ * values›.
+ */
 function filledIn(expression: Node): string {
   const named = expression.type === "CallExpression" ? expression.callee : expression;
   if (

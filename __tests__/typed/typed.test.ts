@@ -1,4 +1,4 @@
-/** What a page, a runbook or a message says to type can be typed, as it is written there. */
+/** Checks that every command in a page, a runbook or a message can be typed as written. */
 import { commandsIn, everyCommand, type WrittenCommand } from "./commands";
 import { refusal } from "./typing";
 

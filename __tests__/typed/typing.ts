@@ -1,13 +1,13 @@
-/** Types written commands: gvfx's own command line takes them as typed, and does nothing. */
+/** Checks written commands by parsing them with gvfx's own CLI, with all actions disabled. */
 import type { Command, CommanderError } from "commander";
 import { loadEnvironment } from "../../environments/load";
 import { scripts } from "../../package.json";
 import { createProgram } from "../../scripts/registry";
 import { wordsOf, type WrittenCommand } from "./commands";
 
-/** What stands for <any> or ‹any› value: the first that the command line takes. */
+/** Candidate values for a <…> or ‹…› placeholder. The first that the CLI accepts is used. */
 const VALUES = ["gvfx-api", "nomad", "app", "production", "30s", "7", "certificates", "open", "1@2", ""];
-/** What a sentence may leave out where it only names a command. */
+/** Prefix of the errors for missing arguments, which a sentence may omit when it only names a command. */
 const INCOMPLETE = "incomplete: ";
 const OPEN = /‹([^›]*)›|<([^<>]*)>/;
 
@@ -51,7 +51,10 @@ function npm([verb, ...args]: readonly string[]): string | undefined {
   return runs.startsWith("node scripts/gvfx.mjs") ? gvfx([...runs.split(" ").slice(2), ...rest.slice(1)]) : undefined;
 }
 
-/** cdktf's own command line cannot be loaded without running it; what it refuses of ours is a stack without those that it depends on. */
+/**
+ * Checks a cdktf command. Loading cdktf's CLI would run it, so this reproduces the refusal that affects us: a stack
+ * without its dependencies.
+ */
 function cdktf([verb, ...args]: readonly string[]): string | undefined {
   if (!["deploy", "destroy", "diff", "get", "list", "synth"].includes(verb)) return `cdktf has no command ${verb}`;
   const stacks = args.filter((arg) => !arg.startsWith("-"));
@@ -84,7 +87,7 @@ function parsed(words: readonly string[]): string | undefined {
     program.parse(words, { from: "user" });
   } catch (error) {
     const { code, message } = error as CommanderError;
-    // A group of commands that is named as a whole answers with its help.
+    // A command group without a subcommand prints its help.
     if (/^commander\.(help|helpDisplayed|version)$/.test(code)) return undefined;
     return /^commander\.(missing|optionMissing)/.test(code) ? INCOMPLETE + message : message;
   }

@@ -1,4 +1,7 @@
-/** Consul and the workers as far as the lease's commands see them, over HTTP: indexes, check-and-set, sessions and tokens as Consul 1.21 has them. */
+/**
+ * An HTTP double of Consul and the workers for the lease commands. Indexes, check-and-set, sessions and tokens behave
+ * as in Consul 1.21.
+ */
 import { startDouble, type Double, type DoubleAnswer, type SeenRequest } from "../health/doctor/doubles/server";
 
 export const OWNER = "gvfx/worker-owner";
@@ -31,7 +34,7 @@ export class ConsulDouble {
   token = TOKEN;
   maySeeSessions = true;
   mayReadKeys = true;
-  /** Answered to everything instead. */
+  /** If set, every request gets this HTTP status. */
   failure: number | undefined;
   /** Called with each request before it is answered. */
   onRequest: (request: SeenRequest) => void = () => undefined;
@@ -64,20 +67,20 @@ export class ConsulDouble {
     this.keys.set(key, { value, created, modified: index, ...(session ? { session } : {}) });
   }
 
-  /** A side takes the lease, with a session of its own. */
+  /** Acquires the lease with a new session. */
   take(session: string, who = ""): void {
     this.sessions.set(session, { Name: LEASE, Node: "server-1", TTL: "10000ms", LockDelay: 12e9 });
     this.put(LEASE, who, session);
   }
 
-  /** A side gives it back. */
+  /** Releases the lease. */
   release(): void {
     const session = this.keys.get(LEASE)?.session;
     this.put(LEASE, "");
     if (session) this.sessions.delete(session);
   }
 
-  /** Nomad's allocation, which answers on /state. */
+  /** Registers Nomad's allocation, which reports standby on /state. */
   standby(reason = "the owner is legacy"): void {
     this.workers = [{ allocation: ALLOCATION, node: "server-1", port: this.worker.port, passing: true }];
     this.says("standby", null, reason);

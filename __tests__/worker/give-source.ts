@@ -1,4 +1,4 @@
-/** scripts/worker/give.ts as it stands, or with one planted defect. */
+/** Loads scripts/worker/give.ts, either unchanged or with one planted defect. */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ type Give = typeof import("../../scripts/worker/give").giveWorker;
 const FOLDER = join(__dirname, "../../scripts/worker");
 const SOURCE = readFileSync(join(FOLDER, "give.ts"), "utf8");
 
-/** @param defect text that must be in the source exactly once, so a defect never goes stale unseen */
+/** @param defect its text must occur exactly once in the source, so that an outdated defect is noticed */
 export function loadGive(defect?: { readonly text: string; readonly by: string }): Give {
   if (defect && SOURCE.split(defect.text).length !== 2)
     throw new Error(

@@ -19,7 +19,9 @@ beforeEach(async () => {
 });
 afterEach(() => consul.close());
 
-/** Gives, with a clock that only waiting moves; `script` says what happens at which wait. */
+/**
+ * Gives the worker to a side, on a clock that advances only during waits. `script` maps a wait's number to an action.
+ */
 async function give(to: Side, script: Readonly<Record<number, () => void>> = {}, options: Partial<GiveOptions> = {}) {
   const { sources } = leaseAccess(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
@@ -44,7 +46,7 @@ async function give(to: Side, script: Readonly<Record<number, () => void>> = {},
 
 const owner = (): string | undefined => consul.keys.get(OWNER)?.value;
 const writes = () => consul.requests.filter(({ path }) => path.startsWith("/v1/kv/"));
-/** Nomad's worker takes the lease, and says so. */
+/** Makes Nomad's worker take the lease and report that. */
 const nomadTakes = (): void => {
   consul.take("nomads", "nomad");
   consul.says("active", "nomads");
@@ -221,7 +223,7 @@ describe("the command", () => {
   let operator: Operator;
   beforeEach(async () => (operator = await new Operator().start()));
   afterEach(() => operator.stop());
-  /** Something happens at every look, once the owner is that one. */
+  /** Runs `happens` on every read of the keys, once the owner is `owner`. */
   const onceOwner = (owner: string, happens: (of: ConsulDouble) => void): void => {
     const { consul: of } = operator;
     of.onRequest = ({ path }) => void (path.includes("txn") && operator.owner === owner && happens(of));

@@ -1,4 +1,4 @@
-/** A legacy worker that was started by hand is unknown to the lease: Nomad is not given the worker beside it. */
+/** A hand-started legacy worker does not use the lease, so the worker must not be given to Nomad while it runs. */
 import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { loadEnvironment } from "../../environments/load";
@@ -13,7 +13,7 @@ const commands = leaseCommands(production);
 const giveAsItIs = loadGive();
 
 let consul: ConsulDouble;
-/** Which workers run: Nomad's by its lease, legacy's as the test has started it. */
+/** Whether legacy's worker runs, as set by the test. Nomad's worker runs while it holds the lease. */
 let legacyRuns: boolean;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
@@ -27,7 +27,10 @@ const owner = (): string | undefined => consul.keys.get(OWNER)?.value;
 const written = (): number => consul.requests.filter(({ path }) => path.startsWith("/v1/kv/")).length;
 const nomadRuns = (): boolean => consul.states[0].phase === "active";
 
-/** Nomad's worker looks at each wait, as it does each second in earnest; what holds the lease under another owner gives it back first. */
+/**
+ * Simulates the owner check that Nomad's worker makes every second. Called at each wait. A previous holder releases the
+ * lease first.
+ */
 function look(): void {
   const entry = consul.keys.get("gvfx/worker-lease");
   if (owner() !== "nomad" || nomadRuns()) return;
@@ -59,7 +62,7 @@ async function give(to: Side, legacyWorkerStopped: boolean, giveWorker = giveAsI
   return { result };
 }
 
-/** The finding: owner legacy, lease free, and a worker that an operator started by hand. */
+/** Returns whether both workers run after a give to Nomad with owner legacy, a free lease and a hand-started worker. */
 async function bothTrade(giveWorker: typeof giveAsItIs): Promise<boolean> {
   legacyRuns = true;
   await give("nomad", false, giveWorker);

@@ -1,4 +1,4 @@
-/** `gvfx lease give` as an operator types it, over doubles of Consul and Nomad. */
+/** Runs `gvfx lease give` as an operator would, on doubles of Consul and Nomad. */
 import { hostname, userInfo } from "node:os";
 import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
@@ -13,7 +13,7 @@ import { createProgram } from "../../scripts/registry";
 // The registry connects the claims to the cutover's ledger.
 createProgram(() => environment);
 
-/** What differs from run to run. */
+/** Patterns for the output that differs from run to run. */
 const CHANGING = [
   [/\d+\.\d s\b/g, "‹time›"],
   [new RegExp(`${userInfo().username}@${hostname()}, since [^,]*`, "g"), "‹operator›, since ‹moment›"],
@@ -21,13 +21,13 @@ const CHANGING = [
 
 export class Operator {
   readonly consul = new ConsulDouble();
-  /** On the legacy host, without the lease. */
+  /** Workers that run on the legacy host without the lease. */
   unleased: string[] = [];
   env!: Environment;
   variables!: Record<string, string>;
   private readonly nomad = new NomadDouble();
 
-  /** Legacy owns the worker, and Nomad's stands by. */
+  /** Starts the doubles, with legacy as the owner and Nomad's worker on standby. */
   async start(): Promise<this> {
     await this.consul.start();
     this.consul.put(OWNER, "legacy");
@@ -65,7 +65,10 @@ export class Operator {
     return { said: said.join("\n"), code: process.exitCode };
   }
 
-  /** Types it, and holds what is said to the command's transcript. @returns the exit status */
+  /**
+   * Runs the command and compares its output with the transcript.
+   * @returns the exit status
+   */
   async reads(scene: string, ...args: readonly string[]): Promise<unknown> {
     const { said: written, code: status } = await this.gives(...args);
     expectTranscript("lease give", args, { written, status }, CHANGING, scene);

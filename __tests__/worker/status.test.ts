@@ -5,7 +5,7 @@ import { leaseCommand } from "../../scripts/worker/command";
 import { ALLOCATION, ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { environment as production } from "../jobs/worked-example";
 
-/** On the legacy host, without the lease. */
+/** Workers that run on the legacy host without the lease. */
 let unleased: string[] = [];
 
 const SESSION = "5e551011-0000-4000-8000-000000000001";
@@ -48,7 +48,10 @@ const holds = (phase = "active", reason: string | null = null): void => {
   consul.says(phase, SESSION, reason);
 };
 
-/** Holds what is said to the command's transcript. @returns the exit status */
+/**
+ * Runs the command and compares its output with the transcript.
+ * @returns the exit status
+ */
 async function reads(scene: string, variables?: Readonly<Record<string, string>>): Promise<unknown> {
   const { said: written, complained, code: status } = await lease(["status"], variables);
   expectTranscript("lease status", [], { written, complained, status }, [], scene);

@@ -19,7 +19,7 @@ afterEach(() => consul.close());
 
 const owner = (): string | undefined => consul.keys.get(OWNER)?.value;
 
-/** Takes, with a clock that only waiting moves; `script` says what happens at which wait. */
+/** Takes the worker away, on a clock that advances only during waits. `script` maps a wait's number to an action. */
 function take(script: Readonly<Record<number, () => void>> = {}, options: Partial<TakeOptions> = {}) {
   let time = 0;
   let waits = 0;

@@ -1,4 +1,4 @@
-/** A data move and a cutover give the worker themselves: until they have ended, nobody else does. */
+/** A data move and a cutover hand over the worker themselves, so no other command may until they have ended. */
 import { connect } from "../../scripts/systems/connect";
 import { EMPTY, type Direction, type EntryBody, type Head } from "../../scripts/migration/cutover/entry";
 import { cutoverLedger } from "../../scripts/migration/cutover/cutover-world";
@@ -18,7 +18,7 @@ afterEach(() => operator.stop());
 
 const connection = () => connect(operator.env, operator.variables, () => "authority");
 
-/** As the executor writes them. */
+/** Appends ledger entries, as the executor writes them. */
 async function record(...bodies: EntryBody[]): Promise<void> {
   const ledger = cutoverLedger(connection());
   let head: Head = (await ledger.entries()).at(-1) ?? EMPTY;

@@ -47,7 +47,7 @@ test("a full day of candles in every interval passes", () => {
   });
 });
 
-/** Each planted defect of the candles, the interval that alone must be named, and what must be found there. */
+/** Planted candle defects, each with the only interval that must be reported and the expected finding. */
 const DEFECTS: readonly (readonly [
   string,
   (readings: Map<string, Reading>) => void,
@@ -181,7 +181,7 @@ test("no success without a look", () => {
   expect(worstVerdict(["pass", "pass"])).toBe("pass");
 });
 
-/** Each planted error of the environment, and where it must be found. */
+/** Planted errors in the environment, each with the field at which it must be reported. */
 const PLANTED: readonly (readonly [string, Record<string, unknown>, RegExp])[] = [
   [
     "a window shorter than the silence in it",

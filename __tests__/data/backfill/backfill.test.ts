@@ -46,7 +46,7 @@ interface Circumstances {
   readonly onCall?: () => Promise<unknown>;
 }
 
-/** One run of the command's work, as after a start of the program. The clock goes by what is waited for. */
+/** Runs the backfill once, like a new process. The clock advances only during waits. */
 async function run({
   on = platform,
   data = convexMarketData(convexCalls(on.convex, undefined, Duration.ms(1))),
@@ -295,7 +295,7 @@ test("where the exchange gives no more, and where the calls are used up, it says
   const long = { ...settings, history: Duration.days(30) };
   Object.assign(settings, { history: long.history });
   try {
-    // The first call brings all 200 minutes, and the second nothing more, unless a minute ended between them.
+    // The first call fetches all 200 minutes. The second fetches nothing, unless a minute ended between the calls.
     platform.listedAt = Date.now() - 200 * 60_000;
     const exhausted = await run({ pairs: ["BTC-USDT"] });
     expect(exhausted).toMatchObject([{ outcome: "exhausted", note: expect.stringMatching(/ 1m$/) }]);

@@ -18,11 +18,11 @@ import { startPlatform, TOKEN, type Platform } from "./platform";
 
 const MINUTE = 60_000;
 const lab = loadEnvironment("lab");
-/** Long enough for one settlement of funding after the other, short enough to be written in no time. */
+/** An environment whose coverage window spans consecutive funding settlements, but is small enough to fill quickly. */
 const env: Environment = {
   ...lab,
   coverage: { ...lab.coverage, history: Duration.hours(9) },
-  // A lab that is up on this machine is left alone.
+  // Keeps the test from touching a lab that is running on this machine.
   backend: { kind: "local", folder: "/nowhere" },
 };
 
@@ -45,7 +45,10 @@ afterEach(async () => {
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-/** Everything that there should be of a pair, as a worker that never rests has written it. @param keep which rows there are */
+/**
+ * Writes every expected row of a pair, as a worker without downtime would.
+ * @param keep selects the rows to write
+ */
 async function fill(pair: string, keep: (feed: Feed, time: number) => boolean = () => true): Promise<void> {
   for (const feed of Object.keys(FEEDS) as Feed[]) {
     const step = feed === "candles" ? MINUTE : feed === "funding" ? 8 * 60 * MINUTE : 10_000;
@@ -66,7 +69,7 @@ async function fill(pair: string, keep: (feed: Feed, time: number) => boolean = 
   }
 }
 
-/** Time goes on while a test runs. */
+/** Compares the output with the command's transcript, masking the values that change while the test runs. */
 const transcript = (words: string, scene = "", changing: readonly (readonly [string, string])[] = []): void =>
   expectTranscript(
     `data ${words.split(" ")[0]}`,
@@ -103,7 +106,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
     .find((one) => one.name() === name)!
     .exitOverride()
     .configureOutput({ writeErr: () => undefined });
-  // There is no Consul here for the claim.
+  // This test has no Consul in which to take a claim.
   await parsed(command, name === "backfill" ? [...args, "--yes"] : args, (text) => void complaints.push(text));
   return output.at(-1) ?? "";
 }
@@ -189,13 +192,13 @@ describe("coverage", () => {
 });
 
 describe("backfill", () => {
-  /** Its clock goes by what is waited for. */
+  /** Returns backfill dependencies whose clock advances only during waits. */
   const quick = (clock = 0): BackfillDependencies => ({
     wait: async (time) => void (clock += time.milliseconds),
     clock: () => clock,
   });
 
-  // The api's double brings 150 candles a batch in these tests: a few calls fill nine hours.
+  // In these tests the API double fetches 150 candles per batch, so a few calls fill nine hours.
   test("fills what is missing, and its coverage passes where the worker runs", async () => {
     await fill("BTC-USDT", (feed) => feed !== "candles" && feed !== "funding");
     await gvfx("backfill --pairs BTC-USDT --max-batches 4");
@@ -223,7 +226,7 @@ describe("backfill", () => {
       coverage: CoverageReport;
     };
     expect(result.backfill).toMatchObject([{ outcome: "covered" }]);
-    // One snapshot is no two minutes of a feed.
+    // A single snapshot does not cover two minutes of a feed.
     expect(result.coverage.cells.filter(({ verdict }) => verdict === "fail").map(({ feed }) => feed)).toEqual(
       expect.arrayContaining(["orderbook", "ticker"]),
     );

@@ -114,7 +114,8 @@ describe("a table that is too large for the app's own query", () => {
         .reverse(),
     );
     expect(btc.length + eth.length).toBe(300);
-    // One page of 500 reaches back beyond the window; the second pair costs nothing, and the query that is refused is not tried again.
+    // One page of 500 rows covers the whole window. The second pair needs no request, and the refused query is not
+    // retried.
     expect(convex.asked).toEqual(["data:query", "_system/cli/tableData:default"]);
   });
 

@@ -1,6 +1,7 @@
 /**
- * The doubles of api, exchange and Convex in this process, over real HTTP on loopback: the api's double ingests from the
- * exchange's into the public functions of Convex's double, and the commands ask both. The network can be made to fail.
+ * In-process doubles of the API, the exchange and Convex, served over real HTTP on loopback. The API double ingests
+ * from the exchange double through the Convex double's public functions, and the commands query the API and Convex.
+ * Network faults can be injected.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -17,21 +18,23 @@ import { Exchange } from "../../../lab/doubles/exchange/app";
 import { EXCHANGE_URL, MINIMAL_ENV } from "../../lab/backend/api-double";
 import { MemoryStore } from "../../lab/convex/memory-store";
 
-/** Of candles, a batch; of trades and funding rates, all that there are. */
+/** Rows per exchange response: one batch of candles, or all the available trades or funding rates. */
 export const ROWS_AT_ONCE = 150;
 export const TOKEN = "a-token-of-this-test";
 
-/** What becomes of an ingest's call on its way. */
+/** The network's behaviour for one ingest call. */
 export type Network =
   | "well"
-  /** The connection ends at once; the api goes on. As the app's server does after ten silent seconds. */
+  /** The connection closes at once while the API keeps working. The app's server does this after ten idle seconds. */
   | "cut"
   /** The connection ends and the call never arrives. */
   | "swallowed"
-  /** A gateway answers in the api's place, which goes on. */
+  /** A gateway responds with a timeout while the API keeps working. */
   | "gateway-timeout";
 
-/** The memory behind Convex's double, with each document parsed once: thousands of rows are looked at again and again. */
+/**
+ * The Convex double's in-memory store. Parses each document only once, because thousands of rows are read repeatedly.
+ */
 class IndexedStore extends MemoryStore {
   private readonly parsed = new WeakMap<StoredDocument, Fields>();
 
@@ -59,26 +62,25 @@ export interface Platform {
   readonly api: string;
   readonly convex: string;
   readonly store: MemoryStore;
-  /** Of the next calls of the ingest, in order; then well. */
+  /** Network behaviours for the next ingest calls, in order. Later calls have no fault. */
   readonly network: Network[];
-  /** Bodies of the calls of the ingest that arrived at the api. */
+  /** Bodies of the ingest calls that reached the API. */
   readonly calls: {
     readonly pairs: readonly string[];
     readonly intervals: readonly string[];
     readonly max_batches: number;
   }[];
-  /** Set to let the exchange have no candles before. */
+  /** If set, the exchange has no candles before this time. */
   listedAt: number | undefined;
   /** Set to make a query fail, by its path and arguments. */
   refuse: ((path: string, args: Fields) => string | undefined) | undefined;
-  /** Paths of the queries asked over HTTP. */
+  /** Paths of the queries received over HTTP. */
   readonly queries: string[];
-  /** Rows of a table. */
   rows(table: string): Fields[];
   close(): Promise<void>;
 }
 
-/** @param otherStore what the api writes into, when it is not the one that is looked at */
+/** @param otherStore a separate store for the API to write to, instead of the one that the commands query */
 export async function startPlatform({
   otherStore,
   token = TOKEN,
@@ -98,7 +100,7 @@ export async function startPlatform({
     queries: [] as string[],
   };
   const exchange = new Exchange(() => []);
-  // Fewer rows at once than the exchange gives: what is tested does not hang on them, and a test is done sooner.
+  // Returns fewer rows per response than the exchange does. The tests do not depend on the number, and finish sooner.
   const fetcher = (async (input: string | URL | Request) => {
     const url = new URL(input instanceof Request ? input.url : input);
     if (url.searchParams.has("limit")) url.searchParams.set("limit", String(ROWS_AT_ONCE));

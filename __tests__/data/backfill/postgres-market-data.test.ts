@@ -1,4 +1,4 @@
-/** Market data in Postgres, over answers as psql gives them. */
+/** Tests reading market data from Postgres, using canned psql output. */
 import { postgresMarketData } from "../../../scripts/data/backfill/postgres-market-data";
 
 const runs = { lockRuns: async () => [] };

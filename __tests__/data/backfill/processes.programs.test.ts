@@ -1,4 +1,7 @@
-/** The commands before the doubles as processes of their own: Convex, api and worker under Bun; the exchange is here. */
+/**
+ * Runs the commands against doubles of Convex, the API and the worker, each a Bun process. The exchange double is
+ * in-process.
+ */
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:http";
@@ -24,10 +27,10 @@ const ROOT = join(__dirname, "../../..");
 const TOKEN = "a-token-of-this-test";
 const lab = loadEnvironment("lab");
 const silence = Duration.seconds(25);
-/** The worker of the double has each pair and feed in seven seconds by REST; a busy machine in more. */
+/** The worker double polls every pair and feed over REST within seven seconds, or longer on a busy machine. */
 const env: Environment = {
   ...lab,
-  // A lab that is up on this machine is left alone.
+  // Keeps the test from touching a lab that is running on this machine.
   backend: { kind: "local", folder: "/nowhere" },
   coverage: {
     ...lab.coverage,
@@ -118,7 +121,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
       }),
     });
     const [name, ...args] = words.split(" ");
-    // There is no Consul here for the claim.
+    // This test has no Consul in which to take a claim.
     if (name === "backfill") args.push("--yes");
     await commands.find((command) => command.name() === name)!.parseAsync([...args, "--json"], { from: "user" });
     if (complaints.some((text) => !text.startsWith("the claims cannot be read")))
@@ -153,7 +156,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     expect(report.cells).toHaveLength(63);
     expect(process.exitCode).toBe(0);
 
-    // As on a Convex whose tables are too large for the app's own query.
+    // Simulates a Convex whose tables are too large for the app's own query.
     const large = (address: string): ConvexCalls => {
       const calls = convexCalls(address);
       return {

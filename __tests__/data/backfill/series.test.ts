@@ -6,7 +6,7 @@ const MINUTE = 60_000;
 /** 2026-01-01T00:00:00Z: a whole minute, hour and day. */
 const BEGIN = Date.parse("2026-01-01T00:00:00Z");
 
-/** Opening times of `count` candles from BEGIN on, without those of some indexes. */
+/** Returns the opening times of `count` candles from BEGIN, omitting the indexes in `without`. */
 function opens(count: number, without: readonly number[] = [], step = MINUTE): number[] {
   return Array.from({ length: count }, (_, i) => BEGIN + i * step).filter((_, i) => !without.includes(i));
 }
@@ -67,7 +67,7 @@ describe("candles", () => {
   });
 
   test("the newest whole candle may be as late as is allowed, and not later", () => {
-    // 02:00 is open; that of 01:59 was whole 30 s ago, that of 01:58 a minute and a half, that of 01:57 two and a half.
+    // The 02:00 candle is open. The 01:59 candle closed 30 s ago, 01:58 closed 90 s ago, and 01:57 closed 150 s ago.
     expect(look(opens(120)).missing).toBe(0);
     expect(look(opens(119)).missing).toBe(0);
     expect(look(opens(118))).toMatchObject({

@@ -61,7 +61,7 @@ test("with neither variable nor command, both ways are named", async () => {
 
 describe("Vault", () => {
   let server: Server;
-  /** By path: fields; "denied" answers 403. */
+  /** Secret fields by path. The value "denied" makes the path respond with 403. */
   let secrets: Map<string, Record<string, string> | "denied">;
   let version: number;
   beforeEach(async () => {

@@ -11,7 +11,7 @@ afterEach(() => fake.close());
 const MODEL = Buffer.from("the weights of a model");
 const hex = (content: Buffer) => createHash("sha256").update(content).digest("hex");
 
-/** The same in the instance and in the snapshot; the caller spoils one of them. */
+/** Creates an instance and a snapshot with the same data. The caller then damages one of them. */
 function world() {
   const trades: Fields[] = Array.from({ length: 30 }, (_, i) => ({
     _id: `t${i}`,
@@ -93,7 +93,7 @@ test("the same on both sides: counts, samples, files and artefacts, and what nob
 test("without the app's functions the files are found by what the snapshot says of them", async () => {
   const { check } = world();
   fake.deployed = false;
-  // The instance shows no address, and neither did this snapshot: nothing may pass for whole.
+  // Neither the instance nor this snapshot has a URL for the files, so none may count as intact.
   const { problems, files } = await check();
   expect(files.whole).toBe(0);
   expect(problems.filter(({ place }) => place.startsWith("_storage "))).toHaveLength(2);

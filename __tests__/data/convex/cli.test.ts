@@ -21,7 +21,7 @@ const access: ConvexAccess = {
   instanceName: async () => "legacy",
 };
 
-/** A program in the CLI's place: writes down how it was called, and does what the test's script says. */
+/** A double of the Convex CLI that records how it was called and follows the test's script. */
 const PROGRAM = `
 const { readFileSync, writeFileSync, readdirSync, lstatSync } = require("node:fs");
 const { join } = require("node:path");

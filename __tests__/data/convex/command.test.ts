@@ -63,7 +63,7 @@ const expectSaid = ([name, ...args]: readonly string[], said: Said, scene?: stri
 const nothingSent = (): void =>
   expect(fake.asked.filter((line) => line.includes("import/") || line.includes("perform"))).toEqual([]);
 
-/** An import of the file that is refused. */
+/** Imports the file and expects the import to be refused. */
 async function refused(scene: string): Promise<void> {
   const args = ["import", file, "--to", "nomad"];
   expectSaid(args, await data(args), scene);
@@ -111,7 +111,7 @@ test("numbers as a JSON tool leaves them are refused before anything is sent, un
   expect(JSON.parse(written)).toMatchObject({ imported: true });
 });
 
-/** The fake has what the snapshot has as soon as it is told to import it. */
+/** Makes the fake hold the snapshot's data as soon as it is asked to import. */
 async function imports(path: string): Promise<void> {
   const snapshot = await openSnapshot(path);
   const tables = new Map<string, Fields[]>();

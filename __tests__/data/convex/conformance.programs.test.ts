@@ -1,4 +1,4 @@
-/** The suite for a real Convex, against the lab's double: what differs is a fault of the double. */
+/** Runs the conformance suite for a real Convex against the lab's double. Any difference is a bug in the double. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** A Convex backend in memory, as far as data commands ask it, with faults that a test plants. */
+/** An in-memory Convex backend that supports the requests of the data commands, with fault injection. */
 import { createHash, randomUUID } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -26,21 +26,21 @@ export class ConvexFake {
     { readonly internalId: string; readonly row: Fields; content: Buffer | undefined }
   >();
   readonly imports: FakeImport[] = [];
-  /** `METHOD path`, and of a function call its path. */
+  /** Requests received, as `METHOD path`. A function call also includes the function's path. */
   readonly asked: string[] = [];
-  /** Answers 503 to so many requests that come next. */
+  /** Number of upcoming requests that get a 503. */
   awayFor = 0;
-  /** Says so many times that tables are not counted yet. */
+  /** Number of upcoming count requests that report that the tables are not counted yet. */
   uncountedFor = 0;
-  /** Bytes over which a page is answered with more than a client reads. */
+  /** Page size in bytes above which the response is larger than a client accepts. */
   pageLimit = Infinity;
   deployed = true;
   performed = 0;
-  /** Cuts the connection instead of answering, after the work is done. */
+  /** Selects requests whose connection is closed after the work is done, without a response. */
   cutAfter: (line: string) => boolean = () => false;
-  /** Cuts the connection before anything is done. */
+  /** Selects requests whose connection is closed before any work is done. */
   cutBefore: (line: string) => boolean = () => false;
-  /** What a confirmed import becomes at the next look; undefined keeps it in progress. */
+  /** Returns the state of a confirmed import at the next poll. If undefined, the import stays in progress. */
   outcome: ((content: Buffer) => Fields) | undefined = (content) => ({
     state: "completed",
     num_rows_written: BigInt(content.length),
@@ -76,12 +76,12 @@ export class ConvexFake {
     });
   }
 
-  /** Uploads that were begun, whether anything came of them or not. */
+  /** Number of uploads started, whether or not they finished. */
   get uploadsBegun(): number {
     return this.uploads.size;
   }
 
-  /** As if the object store had cleaned up. */
+  /** Discards the uploads, as a cleanup in the object store would. */
   forgetUploads(): void {
     this.uploads.clear();
   }

@@ -1,4 +1,4 @@
-/** The Convex double as a process of this machine, on SQLite and a folder, where there is a bun to run it. */
+/** Runs the Convex double as a local process, backed by SQLite and a folder. Requires Bun. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
@@ -8,7 +8,7 @@ import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
 import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 import type { Side } from "../../../scripts/systems/sides";
 
-/** Program that runs TypeScript on SQLite: GVFX_BUN, or bun on PATH. */
+/** The Bun executable, which runs TypeScript and provides SQLite: GVFX_BUN, or bun on PATH. */
 export const BUN = process.env.GVFX_BUN ?? "bun";
 export const HAS_BUN = spawnSync(BUN, ["--version"]).status === 0;
 
@@ -69,7 +69,7 @@ export class DoubleProcess {
     }
   }
 
-  /** As a power cut. */
+  /** Kills the process without a shutdown, like a power cut. */
   async kill(): Promise<void> {
     const ended = new Promise((done) => this.process?.once("close", done));
     if (this.process?.exitCode !== null || !this.process.kill("SIGKILL")) return;

@@ -1,4 +1,4 @@
-/** A snapshot in memory: what a backend's rows look like in an export. */
+/** Builds an in-memory snapshot that holds a backend's rows in export format. */
 import { toText } from "../../../lab/doubles/convex/values/text";
 import type { Snapshot, SnapshotReport } from "../../../scripts/data/snapshot/types";
 import type { Fields } from "../../../scripts/systems/convex/values";

@@ -1,4 +1,4 @@
-/** The real CLI and this repository's client against the Convex double: there and back, to the byte. */
+/** Round-trips data byte for byte through the Convex double, using the real CLI and this repository's client. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -129,7 +129,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     const snapshot = await openSnapshot(file("running.zip"));
     expect(await validateAgainst(report, snapshot, at(nomad, "nomad"))).toMatchObject({ closedRuns: 1, problems: [] });
     await snapshot.close();
-    // Idle again: the app may start a run.
+    // With no run in progress, the app may start a new one.
     expect(
       await at(nomad, "nomad").call("mutation", "ingestion_runs:startIfIdle", {
         source_type: "bingx",

@@ -18,7 +18,7 @@ const { value } = fc.letrec<{ value: unknown }>((tie) => ({
     fc.dictionary(fc.stringMatching(/^[a-z][a-z0-9_]{0,6}$/), tie("value"), { maxKeys: 4 }),
   ),
 }));
-/** The double says bytes by a view on them. */
+/** Converts a value to the double's representation, in which bytes are a view of a buffer. */
 const forDouble = (given: unknown): unknown => {
   if (isArrayBuffer(given)) return new Uint8Array(given);
   if (Array.isArray(given)) return given.map(forDouble);

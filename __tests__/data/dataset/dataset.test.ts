@@ -22,7 +22,7 @@ test("it has the size that was asked for, and what it says it has", async () => 
   expect(linesIn(files, "_storage/documents.jsonl")).toHaveLength(dataset.files);
 });
 
-/** Every kind of value that Convex has, in the letters of an export. */
+/** Every Convex value type, with a pattern that matches it in an export. */
 const KINDS: readonly (readonly [string, RegExp])[] = [
   ["null", /:null[,}]/],
   ["true", /:true[,}]/],

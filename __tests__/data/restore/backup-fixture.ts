@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
 import { manifest as plainManifest } from "./facts";
 
-/** Folder of a server's programs; undefined where there is none. */
+/** Folder of the Postgres server binaries, or undefined if none is installed. */
 export const POSTGRES_BIN = ["17", "16", "15"]
   .map((version) => `/usr/lib/postgresql/${version}/bin`)
   .find((folder) => existsSync(join(folder, "pg_basebackup")) && existsSync(join(folder, "postgres")));
@@ -15,7 +15,7 @@ export const HAS_RESTIC = (process.env.PATH ?? "").split(":").some((folder) => e
 const asRoot = process.getuid?.() === 0;
 const sha256 = (content: Buffer | string): string => createHash("sha256").update(content).digest("hex");
 
-/** Postgres refuses to run as root. */
+/** Runs a Postgres program, as the user postgres if necessary: Postgres refuses to run as root. */
 function postgres(program: string, args: readonly string[], input?: string): string {
   const path = join(POSTGRES_BIN!, program);
   const [file, all] = asRoot
@@ -25,7 +25,7 @@ function postgres(program: string, args: readonly string[], input?: string): str
 }
 
 const DOCUMENTS = 500;
-/** As the lab's double of Convex keeps its documents. */
+/** The schema in which the lab's Convex double stores its documents. */
 const SCHEMA = `
 CREATE TABLE tables (name text PRIMARY KEY, number integer NOT NULL, relation integer NOT NULL UNIQUE);
 CREATE TABLE documents_1 (id text PRIMARY KEY, creation_time float8 NOT NULL, doc json NOT NULL);
@@ -35,12 +35,16 @@ INSERT INTO documents_2 SELECT 'trade' || n, n, json_build_object('pair', 'BTC-U
 `;
 
 export interface Backup {
-  /** What a run of the job left: its folder is below this one, at /alloc/data. */
+  /** Root folder of the backup job's output, which is in alloc/data below it. */
   readonly root: string;
   readonly objects: Readonly<Record<string, string>>;
-  /** Writes manifests for what is there now. */
+  /** Writes manifests for the current files. */
   seal(): BackupManifest;
-  /** Stores it as the job does. Without tags it is a snapshot as 10bdb83 and 6530c7e wrote them. @returns its id */
+  /**
+   * Stores the backup in restic, as the job does. Without tags, the snapshot has the format of releases 10bdb83 and
+   * 6530c7e.
+   * @returns the snapshot's id
+   */
   store(repository: string, key: string, tags?: readonly string[]): string;
 }
 
@@ -52,7 +56,8 @@ export interface RunningServer {
 }
 
 /**
- * @param folder that the user postgres may enter
+ * Creates a backup of a real Postgres server.
+ * @param folder must be accessible to the user postgres
  * @param afterBackup changes the server after its base backup
  */
 export function makeBackup(folder: string, afterBackup?: (server: RunningServer) => void): Backup {
@@ -130,7 +135,11 @@ export function makeBackup(folder: string, afterBackup?: (server: RunningServer)
   };
 }
 
-/** @param paths relative to `root`; restic keeps them as they are, so the snapshot has the job's paths. @returns its id */
+/**
+ * Stores files as a restic snapshot.
+ * @param paths relative to `root`; restic keeps them unchanged, so the snapshot has the job's paths
+ * @returns the snapshot's id
+ */
 export function storeSnapshot(
   repository: string,
   key: string,

@@ -29,7 +29,7 @@ const pinned = (RTarget: string) => ({
   ],
 });
 
-/** What each call to a job's allocations answers, in turn; the last one for ever. */
+/** Successive responses to requests for a job's allocations. The last one repeats. */
 let allocations: object[][];
 let job: ReturnType<typeof pinned> | undefined;
 let registered: unknown[];

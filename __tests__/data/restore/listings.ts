@@ -11,7 +11,7 @@ export const snapshot = (digit: string, stored: number, tags: readonly string[] 
   tags,
 });
 
-/** Stored a minute after its earliest recovery point. Its run id is its digit. */
+/** Returns a base backup's snapshot, stored a minute after its earliest recovery point. `digit` is also its run id. */
 export const base = (digit: string, stream: string, from: number): object =>
   snapshot(digit, from + 1, ["gvfx", `run:${digit}`, `stream:${stream}`, `from:${minute(from).toISOString()}`]);
 

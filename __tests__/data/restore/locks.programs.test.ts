@@ -35,7 +35,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
     const env = { ...process.env, RESTIC_PASSWORD: KEY, RESTIC_REPOSITORY: at("gvfx-backup/restic") };
     execFileSync("restic", ["--no-cache", "init"], { env });
     execFileSync("restic", ["--no-cache", "backup", "--stdin", "--stdin-filename", "file"], { env, input: CONTENT });
-    // It holds an exclusive lock while it waits for the new password.
+    // `restic key passwd` holds an exclusive lock while it waits for the new password.
     const holder = spawn("restic", ["--no-cache", "key", "passwd"], { env, stdio: ["pipe", "ignore", "ignore"] });
     await pollUntil(
       async () => readdirSync(locks()),

@@ -1,4 +1,4 @@
-/** What is seen before a restore is planned, in the moments after a node was lost. */
+/** Tests the facts that are gathered before a restore is planned, just after a node was lost. */
 import { Duration } from "../../../contracts/units";
 import { variantOfLab } from "../../environments/variant";
 import type { DataJobs } from "../../../scripts/data/restore/jobs";
@@ -10,7 +10,7 @@ import { facts, node, POINT } from "./facts";
 const SEEN = facts().jobs as readonly JobFacts[];
 const SOON = Duration.ms(1);
 
-/** A double of Nomad that fails in these ways, one after the other, and then answers. */
+/** Returns a Nomad double that fails with each of `failures` in turn, and then responds normally. */
 function nomad(...failures: readonly string[]) {
   const counted = { asked: 0 };
   const unasked = async (): Promise<never> => {

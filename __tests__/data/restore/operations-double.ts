@@ -25,7 +25,7 @@ export const plan = (mode: RestoreMode): RestorePlan =>
     }
   ).plan;
 
-/** A world in which everything works, but for what a test changes. */
+/** Restore operations that all succeed, unless a test overrides them. */
 export class OperationsDouble implements RestoreOperations {
   readonly done: string[] = [];
   running = true;

@@ -1,4 +1,4 @@
-/** Two restores on one node: one of them has its turn, and neither removes anything of the other. */
+/** Two restores on one node: only one holds the node's mutex, and neither removes anything of the other's. */
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
@@ -25,7 +25,7 @@ const OWNER = ".gvfx-restore-owner";
 const IN_PLACE = ["--in-place", "--snapshot", "01234567", "--confirm", "production"];
 
 let nodes: TwoNodes;
-/** What another run does when a job is told to stop. */
+/** Simulates another run's action at the moment a job is stopped. */
 let meanwhile: (job: string) => void;
 beforeEach(async () => {
   meanwhile = () => undefined;

@@ -113,7 +113,7 @@ test("the data node is gone: jobs pinned to it are left alone, and the next step
   });
 });
 
-// Each row is a planted defect: the plan must not exist, and the message must name what it is and what mends it.
+// Each row is a planted defect: there must be no plan, and the message must name the defect and its fix.
 const refusals: readonly (readonly [string, Partial<RestoreFacts>, Partial<RestoreRequest>, RegExp])[] = [
   [
     "a target that does not answer",

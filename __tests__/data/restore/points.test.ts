@@ -21,7 +21,7 @@ const CATALOG = listing(
 const choose = (selector: PointSelector, catalog: Catalog = CATALOG): RestorePoint =>
   choosePoint(catalog, selector, "gvfx data backups", "gvfx");
 
-/** "c+live@275": the base backup, the source of WAL, and the minute. */
+/** Formats a restore point as, for example, "c+live@275": the base backup, the source of WAL, and the minute. */
 function describePoint({ id: [digit], replay }: RestorePoint): string {
   if (!replay) return digit;
   return `${digit}+${replay.source.kind === "live" ? "live" : replay.source.id[0]}@${(+replay.to - +minute(0)) / 60_000}`;

@@ -11,7 +11,7 @@ import { manifest } from "./facts";
 import { FINGERPRINT, INVENTORY, OperationsDouble, plan } from "./operations-double";
 import { environment as production } from "../../jobs/worked-example";
 
-/** Its interval is this test's own: what production chooses is its affair. */
+/** Sets its own backup interval, so that the test does not depend on production's. */
 const env = {
   name: production.name,
   dataPlane: { ...production.dataPlane, backup: { ...production.dataPlane.backup, interval: Duration.minutes(15) } },
@@ -73,7 +73,7 @@ test("a restore that ends with an error prints FAILED, and keeps the JSON verdic
   expect(formatReport(report, [])).toMatch(/^FAILED: backup 01234567/);
 });
 
-// Planted defects: each proof must stop the restore before anything that runs is touched.
+// Planted defects: each verification must stop the restore before any running job is touched.
 const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[] = [
   [
     "a file",

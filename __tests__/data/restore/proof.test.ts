@@ -21,7 +21,7 @@ const FILES = [
   { path: "PG_VERSION", content: "17\n" },
 ];
 
-/** As pg_basebackup writes it, checksum of its own included. */
+/** Returns a backup manifest in pg_basebackup's format, including its own checksum. */
 function backupManifest(files = FILES, algorithm = "SHA256"): string {
   const lines = files.map(
     ({ path, content }) =>

@@ -1,4 +1,4 @@
-/** A proven folder is put in place by its own record: the node with the repository is gone. */
+/** A verified folder is put in place using only its own record, because the node with the repository is lost. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { chooseRecord, parseRecord } from "../../../scripts/data/restore/record";
 import type { RestoreRecord } from "../../../scripts/data/restore/types";

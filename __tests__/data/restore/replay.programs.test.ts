@@ -42,7 +42,7 @@ let folder: string;
 let manifest: BackupManifest;
 let base: string;
 let mark: StreamMark;
-/** Moments of the server's history, in this order. */
+/** Points in the server's history, declared in chronological order. */
 let afterBase: Date;
 let beforeDrop: Date;
 /** A page boundary inside a record that no commit follows. */
@@ -84,7 +84,7 @@ function writeHistory(server: RunningServer): void {
   upload(server, "u-3");
   sql("INSERT INTO orders VALUES (41); SELECT pg_sleep(0.01)");
   beforeDrop = new Date();
-  // This one removes its files before it commits.
+  // DROP DATABASE removes its files before it commits.
   sql("DROP DATABASE gvfx", "postgres");
   sql("DROP TABLE orders; SELECT pg_switch_wal()");
   upload(server, "u-4");

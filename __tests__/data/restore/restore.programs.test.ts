@@ -41,11 +41,11 @@ let backup: Backup;
 let env: Environment;
 let access: RestoreAccess;
 let running: string[];
-/** A backup that runs meanwhile. */
+/** Backup runs that are in progress during the restore. */
 let backupRuns: string[];
 /** Jobs that are stopped. */
 let stopped: Set<string>;
-/** Each command happens at a moment of its own. */
+/** Counts the commands, so that each gets a distinct timestamp. */
 let commands = 0;
 const root = (node: string): string => join(folder, node);
 
@@ -104,7 +104,7 @@ const root = (node: string): string => join(folder, node);
   });
   afterEach(() => {
     process.exitCode = undefined;
-    // What others on a node see of a command never holds a secret.
+    // A command line, which other users of a node can see, never contains a secret.
     const file = join(folder, "engine", "calls");
     const calls = existsSync(file) ? readFileSync(file, "utf8") : "";
     expect(calls).not.toMatch(new RegExp(`${KEY}|${ROOT_PASSWORD}`));
@@ -117,7 +117,7 @@ const root = (node: string): string => join(folder, node);
     expect(created.filter((path) => existsSync(path))).toEqual([]);
   });
 
-  /** @returns its exit status */
+  /** Runs the Docker double and returns its exit status. */
   const docker = (words: string, more: readonly string[] = []): number | null =>
     spawnSync("docker", [...words.split(" "), ...more], { env: { ...access.sshVariables }, stdio: "ignore" }).status;
   const store = (): string => backup.store(join(root("server-2"), "gvfx-backup", "restic"), KEY);
@@ -135,14 +135,17 @@ const root = (node: string): string => join(folder, node);
       reports: root("reports"),
       now: () => new Date(Date.now() + commands * 2_000),
       write: (text) => void said.push(text),
-      // There is no Consul here, which would know what else is under way.
+      // This test has no Consul, so the warning about unreadable claims is expected.
       logError: (text) => void (text.startsWith("the claims cannot be read") || complained.push(text)),
     }))
       program.addCommand(command);
     await parsed(program, args, (text) => void complained.push(text));
     return { code: process.exitCode, said: said.join("\n"), complained: complained.join("\n") };
   }
-  /** Hashes and counts of the app's data are those of the fixture; Postgres' own are its version's. */
+  /**
+   * Compares the output with the transcript. The app data's hashes and counts are fixed; Postgres' own depend on its
+   * version.
+   */
   const transcript = (
     name: string,
     args: readonly string[],
@@ -165,7 +168,7 @@ const root = (node: string): string => join(folder, node);
     ] as const;
     expectTranscript(`data ${name}`, args, { written: said, complained, status: code }, changing, scene);
   };
-  /** Runs `gvfx data restore`; what it says is a scene of its transcript. */
+  /** Runs `gvfx data restore` and compares its output with a scene of the transcript. */
   const restores = async (scene: string, args: readonly string[] = [], id = "01234567"): Promise<void> =>
     transcript("restore", args, await gvfx("restore", ...args), id, scene);
   const report = (text: string): RestoreReport => JSON.parse(text) as RestoreReport;
@@ -292,7 +295,7 @@ const root = (node: string): string => join(folder, node);
 
   describe("a swap that broke off", () => {
     const at = (...path: string[]): string => join(root("server-1"), ...path);
-    // As if killed after the first volume: Postgres is the restored one, the object store the old one.
+    // Simulates a kill after the first volume: Postgres has the restored data, and the object store the old data.
     beforeEach(() => {
       for (const path of [
         "gvfx-postgres/new",
@@ -356,7 +359,7 @@ const root = (node: string): string => join(folder, node);
 
   describe("planted defects", () => {
     const file = (path: string): string => join(backup.root, "alloc/data", path);
-    /** Changes a file of the run, stores that, and puts the file back. */
+    /** Changes one file of the backup, stores the backup, and reverts the file. */
     async function rehearseWith(path: string, change: (content: Buffer) => Buffer | undefined, sealed: boolean) {
       mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
       const content = readFileSync(file(path));

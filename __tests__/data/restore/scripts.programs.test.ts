@@ -177,7 +177,7 @@ describe("in place", () => {
       readdirSync(join(root, "gvfx-postgres")),
       readdirSync(join(folder(), "volumes/gvfx-objectstore")),
     ]).toEqual([[], ["old"], ["new"]]);
-    // What it was restored from is whole again.
+    // The folder that it was restored from is complete again.
     expect(sh(swapScript(root, folder(), "T2"))).toMatchObject({
       status: 0,
       lines: ["swapped gvfx-postgres", "swapped gvfx-objectstore"],

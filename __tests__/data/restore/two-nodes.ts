@@ -1,4 +1,4 @@
-/** The restore's commands on two nodes that are folders of this machine: ssh, the container engine and Nomad are doubles. */
+/** Runs the restore commands on two nodes that are local folders. ssh, the container engine and Nomad are doubles. */
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { Command } from "commander";
@@ -20,7 +20,7 @@ import { manifest, POINT } from "./facts";
 import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 
-/** There is none here, and a restore goes on without one. */
+/** Matches the warning that Consul is unreachable. These tests have no Consul, and a restore proceeds without it. */
 const CONSUL_UNSEEN = /^the claims cannot be read[^]*?may be in progress\n/gm;
 
 export interface TwoNodes {
@@ -28,12 +28,12 @@ export interface TwoNodes {
   at(...path: string[]): string;
   /** Writes a file on server-1. */
   put(path: string, content?: string): void;
-  /** A folder on server-1 that was restored beside from server-2 and proven. */
+  /** Creates a verified folder on server-1, as if restored from server-2 with --beside. */
   prove(): Promise<void>;
   gvfx(
     ...args: string[]
   ): Promise<{ readonly code: typeof process.exitCode; readonly said: string; readonly complained: string }>;
-  /** Runs `gvfx data restore`; what it says is a scene of its transcript. */
+  /** Runs `gvfx data restore` and compares its output with a scene of the transcript. */
   restores(scene: string, args: readonly string[]): Promise<void>;
   /** Job stops, job starts and halts, in order. */
   readonly calls: string[];
@@ -45,14 +45,14 @@ export interface TwoNodes {
   sh(
     text: string,
   ): Promise<{ readonly status: number | null; readonly lines: readonly string[]; readonly complaint: string }>;
-  /** A container on server-1, as a run of a restore leaves one. */
+  /** Creates a container on server-1, like one left by a restore run. */
   container(name: string, run: string): void;
   containers(): readonly string[];
   remove(): void;
 }
 
 /**
- * server-2 is gone, and no repository and no secret can be had.
+ * Sets up two nodes of which server-2 is lost, so no repository or secret is available.
  * @param onStop called for each job that is stopped
  * @param pinnedTo node that the data plane's registered jobs name
  */
@@ -70,7 +70,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
   };
   const stopped = new Set<string>();
   const calls: string[] = [];
-  /** Each command happens at a moment of its own. */
+  /** The clock, which gives each command a distinct timestamp. */
   let moment = Date.parse("2026-11-26T12:00:00Z");
   const access: RestoreAccess = {
     images: UNPINNED_IMAGES,

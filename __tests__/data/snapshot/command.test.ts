@@ -37,7 +37,10 @@ async function run(...args: readonly string[]): Promise<{ code: unknown; out: st
 /** Written by Convex's own zip library, async_zip 0.0.18. */
 const OF_CONVEX = join(__dirname, "exports");
 
-/** The sound snapshot is monday's, any other one tuesday's. */
+/**
+ * Compares a command's output with its transcript, where the valid snapshot is called monday.zip and any other
+ * tuesday.zip.
+ */
 async function expectSaid(command: string, args: readonly string[], scene = ""): Promise<void> {
   const { code, out, err } = await run(command, ...args);
   const said = { written: out, complained: err, status: code };
@@ -45,7 +48,7 @@ async function expectSaid(command: string, args: readonly string[], scene = ""):
     [sound, "monday.zip"],
     [/\S+-snapshot\.zip/g, "tuesday.zip"],
     [`${OF_CONVEX}/`, ""],
-    // What the archive itself is made of hangs on Node's version and the time zone.
+    // The archive's bytes depend on Node's version and the time zone.
     [/[\d,]+ bytes, SHA-256 \w{64}/g, "‹bytes› bytes, SHA-256 ‹hash›"],
     [/\(byte \d+\)/g, "(byte ‹n›)"],
   ] as const;
@@ -65,13 +68,13 @@ test("validate: 0 and a table of counts for a sound file, without any environmen
 const ticks = "set_ticks/documents.jsonl";
 const storage = "_storage/documents.jsonl";
 
-/** What an export writes in no place of a value. */
+/** Values that an export never contains. */
 const VALUES: readonly string[] = [
   ...['"\\ud800"', '"\\udc00"', '"\xff"', "", `${"[".repeat(200)}${"]".repeat(200)}`],
   ...["9223372036854775808", "-0", "01", "1.", "1e+21", "1e999"],
   ...['{"$bytes":"abc"}', '{"$bytes":"","b":1}', '{"$integer":"AAAA"}', '{"$float":"AAAAAAAA8D8="}', '{"$date":""}'],
 ];
-/** What else is done to a line. */
+/** Other ways to corrupt a line. */
 const CHANGES: readonly ((line: string) => string)[] = [
   () => "",
   () => "[1]",

@@ -31,7 +31,9 @@ async function problemsOf(content: Uint8Array): Promise<readonly Problem[] | Sna
 const CENTRAL_HEADER = 0x02014b50;
 const LOCAL_HEADER = 0x04034b50;
 
-/** Bytes of a zip file that no reader of its contents looks at: who made it, for which version, permissions, and extra fields. */
+/**
+ * Returns the offsets of the zip bytes that do not affect the contents: creator, version, permissions and extra fields.
+ */
 function idle(): Set<number> {
   const set = new Set<number>();
   const range = (start: number, length: number): void => {
@@ -107,7 +109,7 @@ test("any line that comes twice is found, with both places, although the archive
     fc.asyncProperty(anyLine, fc.constantFrom(...tables), async ([member, pick], target) => {
       const lines = linesIn(files, member);
       const line = pick % lines.length;
-      // A line of another table brings numbers of its own, which may be of two kinds in one field: that is another finding.
+      // A line from another table can mix two number types in one field, which is a separate finding.
       const report = await validateSnapshot(await withLines(files, target, (others) => [...others, lines[line]]), {
         acceptMixedNumbers: true,
       });

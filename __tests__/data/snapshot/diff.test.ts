@@ -4,7 +4,7 @@ import { diffSnapshots, type DiffOptions } from "../../../scripts/data/snapshot/
 import type { TableDiff } from "../../../scripts/data/snapshot/types";
 import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./zip-files";
 
-/** Each run writes and reads archives; beside other work that takes seconds. */
+/** Each run writes and reads archives, which takes seconds on a busy machine. */
 const TIMEOUT_MS = 60_000;
 
 let sound: string;

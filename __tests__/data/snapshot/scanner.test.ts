@@ -1,4 +1,4 @@
-/** The scanner against JSON.parse: it takes what is JSON, and refuses beyond that only what the notation refuses. */
+/** Compares the scanner with JSON.parse: it accepts valid JSON, except where Convex's export notation is stricter. */
 import fc from "../../properties";
 import { floatText, valueText, type Value } from "../../../scripts/data/dataset/notation";
 import { DocumentScanner } from "../../../scripts/data/snapshot/scanner";
@@ -9,10 +9,13 @@ function scan(line: Buffer | string): boolean {
   return scanner.scan(bytes, 5, bytes.length - 1);
 }
 
-/** What no JSON parser minds and an import of Convex does, or an export never writes: a name, a character, a number. */
+/**
+ * Matches names, characters and numbers that are valid JSON, but that a Convex import rejects or an export never
+ * writes.
+ */
 const NOTATION = /^(?:\$|\\u[dD]|-0|-?\d{19}|-?[\d.]+(?:E|e\+|e\d{3}))/;
 
-/** Without half a surrogate pair. */
+/** Returns whether the text has no lone surrogate. */
 const wellFormed = (text: string): boolean => Buffer.from(text).toString() === text;
 
 const value: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({

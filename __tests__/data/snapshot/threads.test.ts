@@ -6,7 +6,7 @@ import { smallDataset, unzip } from "./zip-files";
 
 async function check(checkers: Checkers, blocks: readonly Buffer[]): Promise<unknown> {
   try {
-    // Each gets its own memory: a thread takes it over.
+    // Each block gets its own buffer, because the buffer is transferred to a thread.
     const results = await Promise.all(
       blocks.map(
         async (block) =>

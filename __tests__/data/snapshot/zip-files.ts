@@ -1,4 +1,4 @@
-/** Snapshots for tests: made small, taken apart, put together otherwise. */
+/** Creates small snapshots for tests, unpacks them, and repacks them with changes. */
 import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ export type Files = Map<string, Buffer>;
 let folder: string | undefined;
 let made = 0;
 
-/** A path that is there until the process ends, which runs several test files. */
+/** Returns a temporary path that lasts until the process ends. One process runs several test files. */
 export function temporary(name = "snapshot.zip"): string {
   if (!folder) {
     const whole = (folder = mkdtempSync(join(tmpdir(), "gvfx-snapshot-")));
@@ -22,7 +22,7 @@ export function temporary(name = "snapshot.zip"): string {
   return join(folder, `${made++}-${name}`);
 }
 
-/** About 40 kB, every kind of value in it, five tables and four files. */
+/** Writes a snapshot of about 40 kB with every value type, five tables and four files. */
 export async function smallDataset(seed = 1, bytes = 20_000): Promise<string> {
   const path = temporary();
   await writeDataset(path, { seed, bytes });
@@ -41,7 +41,7 @@ export async function unzip(path: string): Promise<Files> {
   return files;
 }
 
-/** A sound archive of any contents. */
+/** Writes a valid zip archive with the given contents. */
 export async function zip(files: Iterable<readonly [string, Buffer | string]>): Promise<string> {
   const path = temporary();
   const archive = new ZipFile();
@@ -51,11 +51,11 @@ export async function zip(files: Iterable<readonly [string, Buffer | string]>): 
   return path;
 }
 
-/** The lines of a member, without the empty one behind the last newline. */
+/** Returns a zip member's lines, without the empty one after the last newline. */
 export const linesIn = (files: Files, member: string): string[] =>
   files.get(member)!.toString("utf8").split("\n").slice(0, -1);
 
-/** The snapshot with one member's lines changed. */
+/** Writes a copy of the snapshot with one member's lines changed. */
 export async function withLines(files: Files, member: string, change: (lines: string[]) => string[]): Promise<string> {
   const text = change(linesIn(files, member))
     .map((line) => `${line}\n`)

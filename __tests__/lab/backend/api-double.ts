@@ -1,4 +1,4 @@
-/** The api's double in this process, before the exchange's double in this process and a store in memory. */
+/** Runs the API double in-process, against an in-process exchange double and an in-memory store. */
 import { Exchange } from "../../../lab/doubles/exchange/app";
 import { ApiDouble } from "../../../lab/doubles/backend/api/app";
 import { Received } from "../../../lab/doubles/backend/api/received";
@@ -17,7 +17,7 @@ export const MINIMAL_ENV = {
 export interface ApiUnderTest {
   readonly store: MemoryStore;
   readonly exchange: Exchange;
-  /** What is asked of the rl-service, and what it answers. */
+  /** Training requests that were sent to the RL service. */
   readonly trainings: Record<string, unknown>[];
   readonly log: string[];
   uptimeMs: number;

@@ -1,4 +1,4 @@
-/** The api's double: what operations ask it, and what they must not be told. */
+/** Tests the API double's responses to the requests that operations make. */
 import { FEED_NAMES } from "../../../contracts/markets";
 import { Exchange } from "../../../lab/doubles/exchange/app";
 import { startApi } from "./api-double";
@@ -192,7 +192,7 @@ describe("backfills", () => {
       202,
       [{ pair: "BTC-USDT", candlesInserted: 1500, tradesInserted: 1000, tickersInserted: 1 }],
     ]);
-    // What is new, and two batches backwards from it.
+    // The newest batch, plus the two batches before it.
     expect(new Set(store.table("bingx_candles").map((row) => row.open_time)).size).toBe(1500);
     expect(store.table("ingestion_runs").map((run) => run.status)).toEqual(
       Array(FEED_NAMES.length + 1).fill("succeeded"),

@@ -1,4 +1,4 @@
-/** Counting two workers at once, repetitions and silence. */
+/** Tests the counting of overlapping workers, duplicates and gaps. */
 import fc from "../../properties";
 import {
   duplicateRows,
@@ -106,7 +106,7 @@ const anyRuns = fc
   )
   .map((list) => list.map(({ instance, from, length }) => run(instance, from, from + length)));
 
-/** Who ingests in each second. */
+/** Returns the workers that are ingesting in each second. */
 function bySecond(runs: readonly IngestionRun[]): Set<string>[] {
   return Array.from(
     { length: 61 },

@@ -124,7 +124,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
       json(`${base}/lab/echo`, { method: "POST", body: JSON.stringify({ id: "doubles-echo" }) });
     await echo(api);
     await engine.kill("api", "SIGTERM");
-    // No handler: the process is gone at once.
+    // There is no signal handler, so the process exits at once.
     expect(await engine.exitCode("api")).toBe(143);
     expect(await echo(second)).toMatchObject({ count: 2, here: 1 });
     api = second;
@@ -133,7 +133,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
   test("a killed worker, and a second one after it: a gap and no overlap, and no trade is lost", async () => {
     await engine.kill("worker-a", "SIGKILL");
     await new Promise((done) => setTimeout(done, 5_000));
-    // As the lease does for its next holder.
+    // Ends the running runs, as the lease program does for the next holder.
     for (const { id } of (await runs()).filter(({ status }) => status === "running"))
       await call("mutation", "ingestion_runs:complete", {
         id,

@@ -1,4 +1,4 @@
-/** What a drill measures the worker's double by: its ticks and its orders. */
+/** Tests the evidence that a drill collects from the worker double: its ticks and its orders. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,15 +1,15 @@
-/** The lab's images on a network of the test's own. */
+/** Runs the lab's images on a Docker network that is private to the test. */
 import { execFile, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { promisify } from "node:util";
 
 const execute = promisify(execFile);
 
-/** Images that others build. */
+/** Images that are built elsewhere and must already exist. */
 const CONVEX = "gvfx-lab/convex:lab";
 const BASE = "oven/bun:1-debian";
 
-/** Why the images cannot run here; undefined when they can. */
+/** Returns the reason why the images cannot run here, or undefined if they can. */
 export function imagesMissing(): string | undefined {
   if (spawnSync("docker", ["info"], { stdio: "ignore", timeout: 20_000 }).status !== 0)
     return "no Docker engine answers";
@@ -56,7 +56,10 @@ export class Engine {
     await docker("network", "rm", this.id);
   }
 
-  /** Starts a container that others reach by its name. @param port published on a free port of the loopback address */
+  /**
+   * Starts a container that other containers reach by its name.
+   * @param port published on a free loopback port
+   */
   async start(
     name: string,
     image: string,
@@ -95,7 +98,7 @@ export class Engine {
     return docker("logs", `${this.id}-${name}`);
   }
 
-  /** Status that a container ended with; waits for its end. */
+  /** Waits until a container exits, and returns its exit code. */
   async exitCode(name: string): Promise<number> {
     return Number(await docker("wait", `${this.id}-${name}`));
   }

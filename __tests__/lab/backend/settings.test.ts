@@ -1,4 +1,7 @@
-/** The environment of the doubles: the app's contract, all errors at once, no values. */
+/**
+ * Tests the doubles' environment validation: it follows the app's contract, and reports all errors at once, without
+ * values.
+ */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { backendSettings, breaches, instanceName } from "../../../lab/doubles/backend/settings";
 import { pairNamed, pairsBySymbol, pairsFrom, storedPairs, symbolOf } from "../../../lab/doubles/backend/pairs";

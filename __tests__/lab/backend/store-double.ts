@@ -1,4 +1,4 @@
-/** Convex in memory, as far as the backend's doubles use it; the real protocol is tested with the image. */
+/** An in-memory Convex with the functions that the backend doubles use. The real protocol is tested with the image. */
 import { randomUUID } from "node:crypto";
 import type { Filter, Row, Store } from "../../../lab/doubles/backend/store";
 
@@ -40,7 +40,7 @@ export class MemoryStore implements Store {
         .map((row) => String(row.executed_at))
         .sort()
         .at(-1) ?? null) as T;
-    // Newest first, but where the oldest are asked for.
+    // Rows are returned newest first, unless the oldest are requested.
     if (fn === "listByRange")
       return ofPair
         .sort((a, b) => String(b.open_time).localeCompare(String(a.open_time)) * (args.order === "asc" ? -1 : 1))

@@ -1,4 +1,4 @@
-/** The worker's ingestion, with a clock of the test's own. */
+/** Tests the worker double's ingestion on a simulated clock. */
 import { FEED_NAMES } from "../../../contracts/markets";
 import { duplicateRows, duplicateRuns, gaps, overlaps, type IngestionRun } from "../../../lab/doubles/backend/count";
 import { Ingestion } from "../../../lab/doubles/backend/jobs/ingestion";
@@ -20,7 +20,7 @@ class Worker {
   readonly ingestion: Ingestion;
   readonly cycle: RestCycle;
   readonly log: string[] = [];
-  /** Rows come whether or not it may ask for them, as by the stream. */
+  /** If true, rows arrive even when the worker may not poll for them, as they do from the stream. */
   listens = false;
 
   constructor(
@@ -48,7 +48,7 @@ class Worker {
     );
   }
 
-  /** Steps of 100 ms with a flush every second. */
+  /** Advances the worker in steps of 100 ms, with a flush every second. */
   async run(seconds: number): Promise<void> {
     for (let i = 0; i < seconds * 10; i++) {
       this.clock.now += 100;

@@ -1,4 +1,7 @@
-/** A lab that exists in doubles only, anew for each test: machines of the environment, an engine that notes what it is told, a ledger in a folder of its own. */
+/**
+ * A lab made of doubles, recreated for each test: the environment's machines, an engine that records its calls, and a
+ * ledger in a temporary folder.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -43,7 +46,7 @@ export const jobs: JobControl = {
 export const breaker = (control: JobControl | undefined = jobs) =>
   new Breaker({ engine, machines, network: lab.network.name, toolImage: lab.images.node, jobs: control, ledger });
 
-/** Call it at the top of a test file. */
+/** Recreates the lab before each test. Call it at the top of a test file. */
 export function freshLab(): void {
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-break-"));
@@ -56,7 +59,7 @@ export function freshLab(): void {
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 }
 
-/** For a test that needs one of its own. */
+/** Replaces the engine double, for a test that needs a custom one. */
 export function replaceEngine(next: EngineDouble): void {
   engine = next;
 }

@@ -9,7 +9,7 @@ import { Engine } from "../../../scripts/systems/docker";
 import type { Machine } from "../../../scripts/systems/lab/machines";
 import { request } from "../../../scripts/systems/http";
 
-/** The node's image has iptables and tc; its Python serves files and is told to run nothing else. */
+/** The node image, which has iptables and tc. Here it runs only a Python file server. */
 const IMAGE = "gvfx-lab/node:lab";
 const PREFIX = `gvfx-try-${process.pid}`;
 const hasImage = spawnSync("docker", ["image", "inspect", IMAGE], { stdio: "ignore" }).status === 0;
@@ -29,7 +29,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     docker("network", "create", PREFIX);
     machines = names.map((name) => {
       const container = `${PREFIX}-${name}`;
-      // 4647 is a Nomad server's, 8080 stands for everything else.
+      // 4647 is a Nomad server port, and 8080 represents all other ports.
       docker(
         "run",
         "--detach",
@@ -76,7 +76,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
   });
   afterEach(() => breaker.heal());
 
-  /** Whether one machine gets an answer of another. */
+  /** Returns whether one machine gets a response from another. */
   const reaches = (from: string, to: string, port: number): boolean =>
     spawnSync("docker", [
       "exec",
@@ -89,7 +89,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
       "2",
       `http://${machines.find(({ name }) => name === to)!.address}:${port}/`,
     ]).status === 0;
-  /** Whether the operator gets an answer through the published port. */
+  /** Returns whether the operator gets a response through the published port. */
   const operatorReaches = (name: string): Promise<boolean> =>
     request(`http://${ports.get(name)}/`, {
       connectTimeout: Duration.seconds(2),

@@ -319,7 +319,7 @@ describe("the ledger", () => {
 });
 
 describe("a pause that the kernel refuses for a moment", () => {
-  /** Refuses so often, for a reason. */
+  /** Returns an engine double that refuses the first `times` pauses with `stderr`. */
   function refusing(times: number, stderr: string): EngineDouble {
     let left = times;
     return new (class extends EngineDouble {

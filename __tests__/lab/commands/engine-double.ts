@@ -2,10 +2,10 @@ import { Engine, type ContainerState, type EngineResponse } from "../../../scrip
 
 const ok = (output = ""): EngineResponse => ({ status: 0, output, stderr: "" });
 
-/** A double of the engine: containers in memory, every call kept. */
+/** A double of the container engine that keeps containers in memory and records every call. */
 export class EngineDouble extends Engine {
   readonly calls: string[] = [];
-  /** Answers of calls that begin so, instead of the double's own. */
+  /** Responses that override the double's own, keyed by the prefix of the call. */
   readonly answers = new Map<string, EngineResponse>();
   private readonly containers = new Map<string, ContainerState>();
   private readonly inner = new Map<string, EngineDouble>();

@@ -22,7 +22,7 @@ let folder: string;
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-look-"))));
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-/** An engine whose program is a double: a shell script. */
+/** Returns an engine whose CLI is replaced by a shell script. */
 function engineOf(script: string): Engine {
   const program = join(folder, "docker");
   writeFileSync(program, `#!/bin/sh\n${script}\n`);
@@ -43,7 +43,7 @@ const allocation = (id: string, node: string, more: Partial<NomadAllocation> = {
   ...more,
 });
 
-/** Runs a command of the lab, and holds to its transcript. */
+/** Runs a lab command and compares its output with the transcript. */
 async function transcript(
   [name, ...args]: readonly [string, ...string[]],
   register: (lab: Command, environment: () => typeof env, said: { write: (text: string) => void }) => void,

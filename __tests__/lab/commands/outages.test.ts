@@ -25,12 +25,12 @@ const load: LoadResult = {
   firstFailures: [],
 };
 
-/** A double of a lab whose time passes only during a wait. Times in seconds since it began. */
+/** A lab double whose time passes only during a wait. Times are in seconds since its start. */
 class LabDouble implements OutageSources {
   seconds = 0;
   readonly events: string[] = [];
   readonly lines: string[] = [];
-  /** When it is well, as far as Nomad and Consul say. */
+  /** Returns whether Nomad and Consul report the lab as healthy at the given time. */
   well: (seconds: number) => boolean = () => !this.away;
   restartsAt = Infinity;
   retryUntil: number | undefined;

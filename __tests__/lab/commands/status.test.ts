@@ -38,7 +38,7 @@ const job = (more: Partial<NomadJob> = {}): NomadJob => ({
   ...more,
 });
 
-/** Nomad's worker holds the lease; `more` is what is different. */
+/** Returns a lease that Nomad's worker holds, with the overrides in `more`. */
 const lease = (more: Partial<LeaseSeen> = {}): LabSeen["lease"] => ({
   value: assessLease(
     {
@@ -126,7 +126,7 @@ test("machines that a restarted engine left stopped are one problem, which one c
   ]);
 });
 
-/** Nomad's worker stands by. */
+/** The state in which legacy owns the worker and Nomad's worker is on standby. */
 const legacy = {
   owner: { value: "legacy", index: 20, untouched: true },
   lease: FREE,

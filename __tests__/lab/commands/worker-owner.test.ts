@@ -11,7 +11,7 @@ import { environment } from "../../jobs/worked-example";
 const commands = leaseCommands(loadEnvironment("lab"));
 
 let consul: ConsulDouble;
-/** How often it was seen to that no worker of legacy's runs without the lease. */
+/** Number of times that legacy's unleased worker was stopped. */
 let stopped: number;
 beforeEach(async () => {
   stopped = 0;
@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 afterEach(() => consul.close());
 
-/** Each wait, Nomad's worker looks at the owner as it does in earnest. */
+/** Runs the worker-owner step of `lab up`. At each wait, Nomad's worker checks the owner, as the real one does. */
 function up(choice?: Side, looks = true): Promise<string> {
   const { sources } = leaseAccess(
     connect(environment, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),

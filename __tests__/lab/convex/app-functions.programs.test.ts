@@ -1,4 +1,4 @@
-/** The double's functions answer as the app's own do, which convex-test runs from a checkout. */
+/** Checks that the double's functions return the same as the app's own, which convex-test runs from a checkout. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,7 +12,7 @@ import { MemoryStore } from "./memory-store";
 const ROOT = resolve(__dirname, "../../..");
 const checkout = process.env.GVFX_APP_SOURCE?.trim();
 
-/** What `convex codegen` would write there. */
+/** Provides the modules that `convex codegen` would generate. */
 const generated: Plugin = {
   name: "generated",
   setup(bundle) {
@@ -56,7 +56,7 @@ console.log(JSON.stringify(answers));`;
   }
 }
 
-/** Without what is new at each call: ids, and the moment. */
+/** Masks the values that differ on every call: ids and timestamps. */
 const steady = (answers: unknown): unknown =>
   JSON.parse(JSON.stringify(answers), function (this: Record<string, unknown>, key, value: unknown) {
     if (key === "_id" || key === "_creationTime") return typeof value;

@@ -1,4 +1,7 @@
-/** Calls of the app's functions as the platform and the app make them, played to the double and to the app's own. */
+/**
+ * A call of an app function, as the platform or the app makes it. Each is replayed against the double and the real
+ * function.
+ */
 
 export type Call = readonly [kind: "query" | "mutation", path: string, args: Record<string, unknown>];
 
@@ -13,7 +16,7 @@ const candle = (minute: number, close: number) => ({
 });
 const order = { id: "o1", status: "open", quantity: 2 };
 const ofRuns = { source_type: "bingx", feed: "trades" };
-/** "$2.run.id" is what the third call answered there. */
+/** Arguments that end a run. In the calls below, "$2.run.id" stands for that field of the third call's result. */
 const END = { status: "succeeded", new_count: 3, updated_count: 0, error_count: 0 };
 
 export const CALLS: readonly Call[] = [
@@ -22,7 +25,7 @@ export const CALLS: readonly Call[] = [
   ["mutation", "ingestion_runs:complete", { id: "$0.run.id", ...END }],
   ["mutation", "ingestion_runs:complete", { id: "nobody's", ...END }],
   ["mutation", "ingestion_runs:create", { ...ofRuns, trigger: "manual", status: "running", started_at: at(0) }],
-  // Older than the timeout: it is failed, and another one begins.
+  // The run is older than the timeout, so it is marked as failed and a new one starts.
   ["mutation", "ingestion_runs:startIfIdle", { ...ofRuns, trigger: "schedule", timeout_minutes: 1 }],
   ["query", "ingestion_runs:list", { source_type: "bingx", page_size: 2 }],
   ["query", "ingestion_runs:list", { source_type: "bingx", feed: null }],
@@ -69,7 +72,7 @@ export const CALLS: readonly Call[] = [
   ["mutation", "bingx_tickers:upsertBatch", { rows: [{ ...PAIR, captured_at: at(1) }] }],
 ];
 
-/** @returns what each call answers; "refused" where it does not */
+/** Makes the calls in order, and returns each result, or "refused" for a call that fails. */
 export async function played(ask: (call: Call) => Promise<unknown>): Promise<unknown[]> {
   const answers: unknown[] = [];
   for (const [kind, path, args] of CALLS) {

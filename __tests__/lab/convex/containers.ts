@@ -42,7 +42,7 @@ export function describeWithContainers(name: string, tests: () => void): void {
 }
 
 export async function docker(...args: string[]): Promise<string> {
-  // Longer than any of them takes on a busy machine.
+  // The timeout exceeds the duration of any of these Docker commands on a busy machine.
   return (await run("docker", args, { timeout: 60_000 })).stdout.trim();
 }
 
@@ -70,7 +70,10 @@ export class Backend {
     readonly url: string,
   ) {}
 
-  /** @param env on top of the instance's name and secret; without POSTGRES_URL and S3 it keeps to local disk */
+  /**
+   * @param env variables besides the instance's name and secret; without POSTGRES_URL and S3, data is stored on local
+   * disk
+   */
   static async start(name: string, env: Readonly<Record<string, string>>): Promise<Backend> {
     const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
@@ -116,12 +119,12 @@ export class Backend {
     return answer.value;
   }
 
-  /** As an operator makes it: the script of the image. */
+  /** Generates the admin key with the image's script, as an operator does. */
   key(): Promise<string> {
     return docker("exec", this.name, "./generate_admin_key.sh");
   }
 
-  /** Rows of every table that the backend lists. */
+  /** Returns the row count of every table that the backend lists. */
   async counts(): Promise<Record<string, number>> {
     const key = await this.key();
     const { page } = (await this.call(
@@ -136,7 +139,7 @@ export class Backend {
     return counts;
   }
 
-  /** The real CLI, on this backend. */
+  /** Runs the real Convex CLI against this backend. */
   async cli(...args: string[]): Promise<string> {
     const { CONVEX_DEPLOYMENT: _, ...rest } = process.env;
     const env = { ...rest, CI: "1", CONVEX_SELF_HOSTED_URL: this.url, CONVEX_SELF_HOSTED_ADMIN_KEY: await this.key() };

@@ -4,10 +4,11 @@ import { join } from "node:path";
 import { lines, readDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
 import { Backend, describeWithContainers, docker, removeAll, startStores, until } from "./containers";
 
-// Image, two databases and a CLI: each has a limit of its own; a busy machine must not end a test before it.
+// The image build, the two databases and the CLI have their own timeouts. Jest's must not expire first on a busy
+// machine.
 jest.setTimeout(300_000);
 
-/** Lines and files of a snapshot, by path; its README left out. */
+/** Returns a snapshot's lines and files by path, without its README. */
 async function snapshotOf(path: string): Promise<Record<string, string[]>> {
   const bytes = readFileSync(path);
   const file = { size: bytes.length, read: async (start: number, end: number) => bytes.subarray(start, end) };
@@ -154,7 +155,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
   test("a newer backend takes the lease; the old one exits with 0 at its next write, which is not made", async () => {
     const newer = await Backend.start("second", stores);
     const runs = (await newer.counts()).ingestion_runs;
-    // Until it writes, the old one does not know.
+    // The old backend notices the lost lease only when it writes.
     expect(await cluster.call("query", "e2e:ping")).toMatchObject({ ok: true });
     await cluster
       .call("mutation", "ingestion_runs:create", { source_type: "late", trigger: "test", status: "running" })

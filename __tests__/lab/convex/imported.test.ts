@@ -106,7 +106,7 @@ test("canonical is only what is written the same again: no character can be chan
   fc.assert(
     fc.property(value, fc.nat(), fc.constantFrom(...'0123456789.eE+-,:{}[]"\\ $u'), (content, at, character) => {
       const line = `{${head},"v":${toText(content)}}`;
-      // By code points: what comes out of UTF-8 has no halves of surrogate pairs.
+      // Splits by code point, because decoded UTF-8 never contains lone surrogates.
       const characters = [...line];
       characters[at % characters.length] = character;
       const changed = characters.join("");

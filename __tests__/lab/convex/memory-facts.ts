@@ -1,4 +1,4 @@
-/** The small texts and table names that a deployment leaves in the store, in memory. */
+/** An in-memory store for the metadata strings and table names that a deployment saves. */
 export class MemoryFacts {
   readonly values = new Map<string, string>();
   readonly made: string[] = [];
@@ -26,7 +26,7 @@ export class MemoryFacts {
     this.made.push(...names);
   }
 
-  /** Every table has as many. */
+  /** Returns the same row count for every table. */
   async count(): Promise<number> {
     return 7;
   }

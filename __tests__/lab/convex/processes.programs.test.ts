@@ -5,7 +5,7 @@ import { lines, readDirectory, readEntry } from "../../../lab/doubles/convex/tra
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import { describeWithBun, Process, PROJECT } from "./processes";
 
-// A start and some runs of the CLI each, of two seconds on an idle machine.
+// Each test starts the backend and runs the CLI several times, at two seconds each on an idle machine.
 jest.setTimeout(180_000);
 
 const id = (i: number) => `k${String(i).padStart(31, "0")}`;
@@ -14,7 +14,7 @@ const rows = (count: number, members: (i: number) => string) =>
     { length: count },
     (_, i) => `{"_creationTime":${1_700_000_000_000 + i}.5,"_id":"${id(i)}",${members(i)}}`,
   );
-/** Every kind of value, in the words of an export. */
+/** Every Convex value type, in export notation. */
 const KINDS =
   '"big":9007199254740993,"bytes":{"$bytes":"AP8B"},"e21":1e21,"empty":"","float":1.0,"inf":{"$float":"AAAAAAAA8H8="},"least":-9223372036854775808,"nan":{"$float":"AAAAAAAA+H8="},"nested":{"Z":true,"_a":[1,1.0,{"b":null}],"b":{}},"none":null,"text":"é😀\\u0001\\"\\\\","tiny":5e-324,"zero":-0.0';
 const CONTENT = {
@@ -53,7 +53,7 @@ async function contentOf(path: string): Promise<Record<string, string[]>> {
   return content;
 }
 
-/** A project as the app's: its functions' folder beside a package.json that lists convex. */
+/** Creates a project like the app's: a functions folder beside a package.json that lists convex. */
 function project(folder: string, schema: string): string {
   mkdirSync(join(folder, "convex"), { recursive: true });
   writeFileSync(join(folder, "package.json"), JSON.stringify({ name: "app", dependencies: { convex: "1.48.0" } }));
@@ -97,7 +97,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     const first = await backend.cli(deploy, { cwd: app });
     expect(first).toMatchObject({ code: 0, output: expect.stringMatching(/\[\+\] trades\.by_n\s+n/) });
     expect(await backend.value("e2e:ping")).toMatchObject({ ok: true });
-    // What was not in the folder is not there, though the double knows it.
+    // A function that was not in the deployed folder is unavailable, although the double implements it.
     await expect(backend.value("data:query", { table: "trades", filters: [] })).rejects.toThrow(
       "Could not find public function",
     );
@@ -116,7 +116,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     expect(second.code).toBe(0);
     expect(second.output).not.toContain("Added table indexes");
 
-    // Tables of the schema that the snapshot lacks stay, and others go.
+    // Of the tables that the snapshot lacks, those in the schema are kept and the others are removed.
     expect((await backend.cli(["import", "--replace-all", "-y", zip])).output).toContain("Added 5003 documents");
     const { page } = (await backend.value("_system/cli/tables:default", {
       paginationOpts: { cursor: null, numItems: 10 },

@@ -1,4 +1,7 @@
-/** The double as a process of its own, on SQLite and a folder, and the real convex CLI: no container engine needed. */
+/**
+ * Runs the Convex double as a separate process, backed by SQLite and a folder, with the real convex CLI. Needs no
+ * container engine.
+ */
 import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { accessSync, constants, mkdirSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
@@ -6,12 +9,12 @@ import { delimiter, join } from "node:path";
 import { adminKey } from "../../../lab/doubles/convex/admin/admin-key";
 
 const ROOT = join(__dirname, "../../..");
-/** Has the CLI in its node_modules, and lists it, as the CLI demands. */
+/** The project in which the CLI runs. The CLI requires convex to be in its node_modules and its package.json. */
 export const PROJECT = ROOT;
 const CLI = join(PROJECT, "node_modules/.bin/convex");
 const INSTANCE = "tv-goldviewfx";
 const SECRET = "0123456789abcdef".repeat(4);
-/** A start takes one second; a busy machine gets more. */
+/** Startup timeout. A start takes one second, or longer on a busy machine. */
 const PATIENCE_MS = 30_000;
 
 const BUN = (process.env.PATH ?? "")
@@ -75,7 +78,7 @@ export class Process {
     private readonly env: Record<string, string>,
   ) {}
 
-  /** @param folder keeps the data; a second start on it finds them */
+  /** @param folder holds the data, which a later start on the same folder reuses */
   static async start(folder: string, env: Readonly<Record<string, string>> = {}): Promise<Process> {
     mkdirSync(folder, { recursive: true });
     const [api, site] = [await freePort(), await freePort()];
@@ -93,7 +96,7 @@ export class Process {
     return made;
   }
 
-  /** Starts it, or starts it again. */
+  /** Starts or restarts the process. */
   async begin(): Promise<void> {
     const child = spawn(BUN!, [join(ROOT, "lab/doubles/convex/main.ts")], {
       env: { PATH: process.env.PATH, ...this.env },
@@ -105,7 +108,7 @@ export class Process {
     await until(async () => (await fetch(`${this.url}/version`)).ok, `the double answers; it said ${this.log}`);
   }
 
-  /** Its exit code, as soon as it has one. */
+  /** Waits until the process exits, and returns its exit code. */
   async ended(): Promise<number | null> {
     await until(() => this.child!.exitCode !== null || this.child!.signalCode !== null, "the double ends");
     return this.child!.exitCode;
@@ -139,7 +142,11 @@ export class Process {
     return body.value;
   }
 
-  /** The real CLI on this backend, with any exit status. @param options.cwd its package.json lists convex @param options.input for its stdin */
+  /**
+   * Runs the real CLI against this backend, and accepts any exit status.
+   * @param options.cwd a folder whose package.json lists convex
+   * @param options.input the CLI's standard input
+   */
   cli(args: readonly string[], { cwd = PROJECT, input = "" } = {}): Promise<Ended> {
     const { CONVEX_DEPLOYMENT: _, ...rest } = process.env;
     return new Promise((resolve) => {

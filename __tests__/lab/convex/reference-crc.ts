@@ -1,4 +1,4 @@
-/** CRC-32 bit by bit, as its definition says, to hold the double's faster one against. */
+/** Computes CRC-32 bit by bit from its definition, as a reference for the double's faster implementation. */
 export function crc32(bytes: Uint8Array): number {
   let rest = 0xffffffff;
   for (const byte of bytes) {

@@ -5,7 +5,7 @@ import { MemoryStore } from "./memory-store";
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-/** A step that ends when told to. */
+/** Returns a step that runs until the test ends it. */
 function step(log: string[], name: string) {
   let end = () => {};
   const ended = new Promise<void>((resolve) => (end = resolve));

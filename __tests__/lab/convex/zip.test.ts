@@ -48,7 +48,7 @@ test("it is byte for byte what Convex's own library writes, but for the compress
   const ours = await zipped(
     Object.fromEntries(entries.map(({ path }) => [path, [Buffer.from(content[path], "latin1")]])),
   );
-  /** All but the compressed data, whose length hangs on the compressor. */
+  /** Returns the archive's structure without the compressed data, whose length depends on the compressor. */
   const frame = async (file: Buffer): Promise<string[]> => {
     const members = await readDirectory(ranges(file));
     return members.map(({ offset, path }) => {

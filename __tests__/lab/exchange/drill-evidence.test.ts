@@ -1,4 +1,7 @@
-/** What a drill asks the exchange's double: who was connected when, and which orders came since. */
+/**
+ * Tests the evidence that a drill collects from the exchange double: who was connected when, and the orders since a
+ * given time.
+ */
 import { Exchange } from "../../../lab/doubles/exchange/app";
 import { ConnectionRecord } from "../../../lab/doubles/exchange/connections";
 import { parseRequest } from "../../../lab/doubles/exchange/stream";

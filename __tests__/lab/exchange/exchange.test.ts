@@ -1,4 +1,4 @@
-/** The exchange's double: market data that follows from the time, and what it remembers. */
+/** Tests the exchange double: market data that is derived from the time, and the requests that it records. */
 import fc from "../../properties";
 import { AlertSink } from "../../../lab/doubles/exchange/alerts";
 import { Exchange } from "../../../lab/doubles/exchange/app";

@@ -1,4 +1,4 @@
-/** Doubles in the real engine, each with its ports on loopback, on a network of their own. */
+/** Runs doubles in the real container engine, on a private network, with their ports published on loopback. */
 import { execFile, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -19,7 +19,7 @@ export function describeWithEngine(title: string, bases: readonly string[], body
   else describe(title, body);
 }
 
-/** Waits until something holds; 60 s is ten times what a start takes on an idle machine. */
+/** Waits until a condition is true. The 60 s timeout is ten times the startup time on an idle machine. */
 export async function until(holds: () => Promise<boolean>, what: string): Promise<void> {
   for (
     const end = Date.now() + 60_000;
@@ -38,7 +38,7 @@ export class DoubleContainers {
     this.network = `gvfx-test-${group}-${process.pid}`;
   }
 
-  /** Builds a double's image; what is built already takes a second. */
+  /** Builds the doubles' images. A cached build takes a second. */
   async build(...doubles: string[]): Promise<void> {
     await run(process.execPath, ["scripts/lab/images.mjs", ...doubles], { cwd: ROOT });
   }
@@ -49,7 +49,7 @@ export class DoubleContainers {
     ports: readonly number[],
     env: Readonly<Record<string, string>>,
   ): Promise<DoubleContainer> {
-    // Here and not before: where tests are skipped there may be no engine.
+    // The network is created only now, because there may be no engine when the tests are skipped.
     if (this.names.length === 0) await run("docker", ["network", "create", this.network]);
     const name = `${this.network}-${double}`;
     this.names.push(name);
@@ -84,14 +84,14 @@ export class DoubleContainer {
     return (await run("docker", [command, ...args, this.name])).stdout.trim();
   }
 
-  /** A command as the user of the hand-started processes, in their checkout. */
+  /** Runs a command as the user of the hand-started processes, in their checkout. */
   async asTrader(command: string): Promise<string> {
     return (
       await run("docker", ["exec", this.name, "runuser", "-l", "trader", "-c", `cd tv-goldviewfx && ${command}`])
     ).stdout.trim();
   }
 
-  /** The settings that the SSH server works with, one a line. */
+  /** Returns the SSH server's effective settings, one per line. */
   async sshSettings(): Promise<string> {
     return (await run("docker", ["exec", this.name, "/usr/sbin/sshd", "-T"])).stdout;
   }
@@ -101,7 +101,7 @@ export class DoubleContainer {
     return stdout + stderr;
   }
 
-  /** Where a port of the container answers on this machine; another one after each start. */
+  /** Returns the local URL of a container port. It changes with each start. */
   async url(port: number): Promise<string> {
     const published = (await run("docker", ["port", this.name, `${port}/tcp`])).stdout.split("\n")[0];
     return `http://127.0.0.1:${published.slice(published.lastIndexOf(":") + 1)}`;

@@ -72,7 +72,7 @@ describeWithEngine(
         train(pages, "/api/backend/training/run", 2500),
         train(await rl.url(9101), "/training/run", 4000),
       ];
-      // Until both calls have reached their servers.
+      // Waits until both calls have reached their servers.
       await new Promise((done) => setTimeout(done, 500));
       await Promise.all([frontend.docker("stop", "--time", "30"), rl.docker("stop", "--time", "30")]);
       expect((await through).status).toBe(200);

@@ -1,4 +1,7 @@
-/** The legacy host's image: the hand-started processes, and the worker below its lease against a real Consul. One file, since both build the image. */
+/**
+ * Tests the legacy host's image: the hand-started processes, and the worker under its lease against a real Consul. Both
+ * are in one file because both build the image.
+ */
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,7 +9,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { describeWithEngine, DoubleContainers, until, type DoubleContainer } from "../frontend/double-container";
 
-// The image is built first, packages and all.
+// The image is built first, including its packages.
 jest.setTimeout(600_000);
 
 const STATUS = /^API (.*)\nWorker (.*)\nRL service (.*)$/;
@@ -34,7 +37,7 @@ describeWithEngine("the legacy host's double", ["oven/bun:1-debian", "debian:boo
         (await fetch(`${await host.url(8787)}/health`)).ok,
       "the host is up",
     );
-  /** The state of the processes is looked at once a second. */
+  /** Waits until a change is noticed: the state of the processes is polled once a second. */
   const noticed = () => new Promise((done) => setTimeout(done, 2500));
 
   beforeAll(async () => {
@@ -99,7 +102,7 @@ const execute = promisify(execFile);
 const docker = async (...args: string[]): Promise<string> => (await execute("docker", args)).stdout.trim();
 
 const KEYS = { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" };
-/** Longer than any command here takes, so only the fault that a test makes ends the worker. */
+/** Lease timings that exceed the duration of any command here, so only an injected fault ends the worker. */
 const TIMING = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,

@@ -41,7 +41,7 @@ test("legacy on a node shares its address, listens where the platform does not, 
     containers.find((container) => container.name === name)!,
   );
   expect(host.network_mode).toMatch(/^container:\$\{docker_container\.node_container_\w+\.id\}$/);
-  // The engine refuses them beside another container's network.
+  // Docker refuses these arguments for a container that shares another container's network.
   for (const argument of ["hostname", "dns", "networks_advanced", "ports"]) expect(host).not.toHaveProperty(argument);
   const published = (server.ports as { internal: number }[]).map(({ internal }) => internal);
   const own = [lab!.legacySshPort, ...Object.values(legacy.ports), Number(new URL(legacy.convexUrl).port)];

@@ -25,7 +25,8 @@ beforeEach(() => {
   bin = join(checkout, "bin");
   mkdirSync(bin);
   cpSync(scripts, join(checkout, "scripts"), { recursive: true });
-  // With a checkout of the app, the same tests run on its own script: they hold the double to the original.
+  // With a checkout of the app, the same tests also run on its own script, which checks the double against the
+  // original.
   const [app, script] = [process.env.GVFX_APP_SOURCE, "scripts/daemonize-backend.sh"];
   if (app) writeFileSync(join(checkout, script), readFileSync(join(app, script)));
   for (const folder of ["backend/rl-service", "frontend", "convex"])
@@ -33,7 +34,7 @@ beforeEach(() => {
   writeFileSync(join(checkout, "backend/.env"), "MARK='from the env file'\nRL_SERVICE_URL='http://127.0.0.1:9177'\n");
   writeFileSync(join(checkout, "frontend/.env.local"), "MARK='of the frontend'\n");
   writeFileSync(join(checkout, "convex/.env"), "MARK='of convex'\n");
-  // A process that says what it was started with, and then waits for its signal.
+  // A process that prints how it was started, and then waits for a signal.
   program(
     "bun",
     '#!/bin/bash\ntrap "echo got INT; exit 0" INT\ntrap "echo got TERM; exit 0" TERM\necho "bun $* MARK=$MARK PORT=${RL_SERVICE_PORT:-}"\nwhile :; do sleep 0.05; done\n',
@@ -72,7 +73,7 @@ const pidOf = (name: string): string | undefined =>
     ? readFileSync(join(checkout, ".pids", `${name}.pid`), "utf8").trim()
     : undefined;
 const log = (name: string): string => readFileSync(join(checkout, `${name}.log`), "utf8");
-/** Waits for text in a log: a process that was started says it within moments, later on a busy machine. */
+/** Waits for text in a log. A started process writes it within moments, or later on a busy machine. */
 async function said(name: string, text: string): Promise<void> {
   for (const end = Date.now() + 30_000; Date.now() < end && !log(name).includes(text);)
     await new Promise((done) => setTimeout(done, 20));
@@ -112,7 +113,7 @@ describe("daemonize-backend.sh", () => {
     for (const name of ["backend-api", "backend-jobs", "rl-service"]) await said(name, "up");
     const stopped = run("daemonize-backend.sh", "stop");
     expect(stopped).toMatchObject({ status: 0, stdout: "API stopped\nWorker stopped\nRL service stopped\n" });
-    // It still runs, and status does not see it: the trap that a cutover must know of.
+    // The worker still runs, but status does not show it. A cutover must allow for this.
     expect(() => process.kill(worker, 0)).not.toThrow();
     expect(run("daemonize-backend.sh", "status")).toMatchObject({
       status: 0,
@@ -183,7 +184,7 @@ describe("the other scripts of the legacy host", () => {
   });
 
   it("start the worker below its lease where settings are named, and stop it by the same pid file, once it has ended", async () => {
-    // The lease's program gives the worker its time: here 0.6 s.
+    // The lease program gives the worker a grace period, here 0.6 s.
     program(
       "bun",
       '#!/bin/bash\ntrap "sleep 0.6; echo ended; exit 0" TERM\necho "bun $* LEASE=$WORKER_LEASE_SETTINGS"\nwhile :; do sleep 0.05; done\n',
@@ -198,7 +199,7 @@ describe("the other scripts of the legacy host", () => {
     expect(run("one-process.sh", "status", "worker").stdout).toBe(`worker running (PID ${pidOf("backend-jobs")})\n`);
     const worker = Number(pidOf("backend-jobs"));
     expect(run("stop-worker.sh")).toMatchObject({ status: 0, stdout: "worker stopped\n" });
-    // Gone, or dead and not yet reaped by this machine's init.
+    // The process no longer exists, or is a zombie that this machine's init has not reaped yet.
     expect(spawnSync("ps", ["-o", "stat=", "-p", String(worker)], { encoding: "utf8" }).stdout).toMatch(/^(Z.*)?\s*$/);
     expect(log("backend-jobs")).toContain("ended");
     expect(pidOf("backend-jobs")).toBeUndefined();

@@ -1,14 +1,14 @@
-/** A node and a user's device in the real engine, on a network of their own, as LabStack makes them. */
+/** Runs a node and a user's device in the real container engine, on a private network, as LabStack creates them. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** What the image is built from; debian is also what runs inside the node's own engine. */
+/** Base images of the node image. Debian also runs inside the node's own engine. */
 const IMAGES = ["debian:bookworm-slim", "hashicorp/nomad:2.0.5", "hashicorp/consul:1.21.4"];
 export const INNER_IMAGE = IMAGES[0];
 const NODE_IMAGE = "gvfx-lab/node:lab";
-/** As in constructs/lab/nodes.ts. */
+/** The node container's privileges, as in constructs/lab/nodes.ts. */
 const RIGHTS = [
   ...["SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE", "SYS_CHROOT", "MKNOD", "DAC_READ_SEARCH", "SYS_NICE", "IPC_LOCK"].flatMap(
     (right) => ["--cap-add", right],
@@ -16,7 +16,7 @@ const RIGHTS = [
   ...["--security-opt", "seccomp=unconfined", "--security-opt", "apparmor=unconfined", "--cgroupns", "private"],
   ...["--tmpfs", "/run", "--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec"],
 ];
-/** An engine in an engine that starts on a busy machine. */
+/** Docker-in-Docker starts slowly under load. */
 const READY_WITHIN_MS = 90_000;
 
 function missing(): string | undefined {
@@ -91,7 +91,10 @@ export class NodeContainer {
     );
   }
 
-  /** Waits until it is true. @throws Error with the node's last lines when that takes too long */
+  /**
+   * Waits until a condition is true.
+   * @throws Error with the node's last log lines on timeout
+   */
   async until(what: string, isTrue: () => boolean): Promise<void> {
     const deadline = Date.now() + READY_WITHIN_MS;
     while (!isTrue()) {
@@ -105,7 +108,10 @@ export class NodeContainer {
     await this.until("the node has booted", () => this.sh("systemctl is-system-running").out === "running");
   }
 
-  /** Stops and starts it, as `docker restart` or a crash of the machine does. @returns seconds that the stop took */
+  /**
+   * Restarts the node, as `docker restart` or a crash of the machine does.
+   * @returns seconds that the stop took
+   */
   restart(how: "restart" | "kill"): number {
     const begun = Date.now();
     docker(how === "restart" ? ["stop", this.prefix] : ["kill", this.prefix]);
@@ -118,7 +124,7 @@ export class NodeContainer {
     docker([paused ? "pause" : "unpause", this.prefix]);
   }
 
-  /** Runs a command on the node; its exit code and output. */
+  /** Runs a command on the node, and returns its exit code and output. */
   sh(script: string): { readonly code: number | null; readonly out: string } {
     const { status, stdout, stderr } = spawnSync("docker", ["exec", this.prefix, "/bin/sh", "-c", script], {
       encoding: "utf8",
@@ -131,14 +137,14 @@ export class NodeContainer {
     return docker(["exec", `${this.prefix}-device`, "/bin/sh", "-c", script]);
   }
 
-  /** Over SSH from the device, with the host key pinned. */
+  /** Runs a command on the node over SSH from the device, with the host key pinned. */
   ssh(script: string): string {
     return this.device(
       `ssh -o StrictHostKeyChecking=yes -o BatchMode=yes -o ConnectTimeout=5 root@${this.address} '${script}'`,
     );
   }
 
-  /** What the device gets from a port of the node, nothing when it gets no answer. */
+  /** Returns the response that the device gets from a port of the node, or an empty string if there is none. */
   fetch(port: number | string): string {
     return this.device(`curl --silent --fail --max-time 2 http://${this.address}:${port}/ || true`);
   }
@@ -151,7 +157,7 @@ export class NodeContainer {
     docker(["cp", file, `${this.prefix}:${path}`]);
   }
 
-  /** Gives the node's engine an image of this one. */
+  /** Loads an image from the local engine into the node's engine. */
   load(image: string): void {
     docker(
       ["exec", "--interactive", this.prefix, "docker", "load"],

@@ -5,13 +5,13 @@ import { consulUnit, nomadUnit } from "../../../constructs/cluster/units";
 import { loadEnvironment } from "../../../environments/load";
 import { describeWithEngine, INNER_IMAGE, NodeContainer } from "./node-container";
 
-// The image may have to be built, packages and all.
+// The image may have to be built, including its packages.
 jest.setTimeout(600_000);
 
-/** Answers every request on a port with a word; Perl is what Debian's smallest image has. */
+/** A server that answers every request with one word. It is in Perl, which Debian's smallest image includes. */
 const SERVER = String.raw`use Socket; $SIG{TERM} = sub { exit 0 }; socket(S, PF_INET, SOCK_STREAM, 6); setsockopt(S, SOL_SOCKET, SO_REUSEADDR, 1); bind(S, sockaddr_in(80, INADDR_ANY)) or die; listen(S, 5); while (accept(C, S)) { sysread(C, $b, 4096); print C "HTTP/1.0 200 OK\r\n\r\nhello"; close C }`;
 
-/** Of the kernel that all containers share; what counts by itself is left out. */
+/** Returns the settings of the kernel that all containers share, without counters that change by themselves. */
 const hostSettings = (): string =>
   execFileSync(
     "sh",
@@ -24,7 +24,10 @@ const hostSettings = (): string =>
 
 const env = loadEnvironment("lab");
 
-/** Agents of a cluster of one, without the security that foundation gives them: what is tested is what they run on. */
+/**
+ * Configures agents for a single-node cluster, without foundation's security settings: the test is about the node they
+ * run on.
+ */
 function agents(address: string) {
   const node: ClusterNode = {
     ...clusterNodes(
@@ -166,7 +169,7 @@ describeWithEngine("a node of the lab", () => {
   test.each(["restart", "kill"] as const)("comes back after docker %s, with what was enabled", async (how) => {
     const took = node.restart(how);
     await node.booted();
-    // An engine's grace is ten seconds; the container in it that ignores its signal must not use it up.
+    // Docker's grace period is ten seconds. The inner container that ignores its signal must not use it up.
     expect(took).toBeLessThan(9);
     expect(node.ssh("systemctl is-active ssh docker")).toBe("active\nactive");
     expect(node.sh("docker start web").code).toBe(0);

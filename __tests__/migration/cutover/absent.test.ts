@@ -1,4 +1,7 @@
-/** Every gate of the cutover and the rollback stops when the thing it wants is absent, although nothing reports an error. */
+/**
+ * Every gate of the cutover and the rollback stops when the thing it checks for is absent, even if nothing reports an
+ * error.
+ */
 import { spawnSync } from "node:child_process";
 import { Duration } from "../../../contracts/units";
 import { worstVerdict } from "../../../scripts/command/verdict";
@@ -20,7 +23,7 @@ const NO_CELLS = { verdict: worstVerdict([]), cells: [], pairs: [] } as unknown 
 const MINUTE = Duration.minutes(1);
 const NAMES = { worker: "worker", api: "api" };
 
-// The real adapters, over doubles that succeed with an empty answer.
+// The real adapters, on doubles that succeed with an empty response.
 const hostWithoutProcesses = legacySide({
   checkout: "/app",
   pidFiles: NAMES,

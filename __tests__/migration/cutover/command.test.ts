@@ -1,4 +1,4 @@
-/** `gvfx cutover` over the doubles of ledger and world: what it says, what it leaves, and its exit status. */
+/** Tests the output, end state and exit status of `gvfx cutover`, on doubles of the ledger and the external systems. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -154,7 +154,7 @@ describe("a plan that was kept", () => {
   });
 
   test("planted: is refused once the ledger has moved on, with what happened since", async () => {
-    // Another one, made of the same ledger a second later.
+    // Creates a second plan from the same ledger, one second later.
     world.now += 1_000;
     world.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
     await cutover("run");

@@ -1,4 +1,4 @@
-/** A cutover of five steps over a world of three facts, for the tests of planner and gates. */
+/** A five-step cutover over a world of three facts, for the planner and gate tests. */
 import { runCutover, type Execution } from "../../../scripts/migration/cutover/procedure";
 import type { Direction, Entry } from "../../../scripts/migration/cutover/entry";
 import { planCutover, type Planned, type PlanInputs } from "../../../scripts/migration/cutover/planner";
@@ -9,7 +9,7 @@ import type { Ledger } from "../../../scripts/migration/cutover/ledger";
 export class World {
   owner = "legacy";
   traffic = "legacy";
-  /** How often each was changed: twice is once too often. */
+  /** Every change made, in order. No change may appear twice. */
   readonly changes: string[] = [];
   outcomes = new Map<string, StepOutcome>();
   set(key: "owner" | "traffic", to: string): void {
@@ -93,7 +93,7 @@ export interface RunOptions {
   readonly lines?: string[];
 }
 
-/** As `gvfx cutover run` does: a plan of how things are, performed. */
+/** Plans from the current state and executes the plan, as `gvfx cutover run` does. */
 export async function run(
   ledger: Ledger,
   world: World,

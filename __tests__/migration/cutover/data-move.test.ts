@@ -1,4 +1,4 @@
-/** The data move as a cutover relies on it. */
+/** Tests the parts of the data move that a cutover relies on. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -51,7 +51,7 @@ test("nothing to undo on this machine is a failure that says how to see where it
 });
 
 describe("after a move that was refused", () => {
-  /** What `gvfx data move` leaves when its first look finds something in the way. */
+  /** Creates the journal that `gvfx data move` leaves when its preflight finds a blocker. */
   const refused = (id: string): void => {
     mkdirSync(join(folder, id));
     const journal = new JournalFile(join(folder, id));

@@ -1,4 +1,4 @@
-/** The ledger's chain: what was removed, changed or put in between shows. */
+/** Tests the ledger's hash chain, which reveals removed, changed and inserted entries. */
 import fc from "../../properties";
 import { readChain, sha256 } from "../../../scripts/migration/cutover/entry";
 import { problem } from "../../command/problem";

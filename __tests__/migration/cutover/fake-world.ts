@@ -1,6 +1,6 @@
 /**
- * A cutover's world in memory: a double. Its worker of Nomad runs while the owner key says so, its legacy worker
- * while it was started, and it counts the moments at which two of them run, or none.
+ * An in-memory double of the systems that a cutover acts on. Nomad's worker runs while the owner key says so, and the
+ * legacy worker runs until it is stopped. The double tracks the moments at which both workers run, or neither.
  */
 import type { Outcome } from "../../../scripts/command/outcome";
 import type { GiveResult } from "../../../scripts/worker/give";
@@ -28,9 +28,9 @@ export class FakeWorld implements CutoverWorld {
   now = Date.parse("2026-01-01T12:00:00.000Z");
   /** Each thing that was changed, in order. */
   readonly changes: string[] = [];
-  /** Workers that ran at once after each change: more than one is what must never be. */
+  /** The largest number of workers that ran at once after any change. It must never exceed one. */
   most = 1;
-  /** What is planted, by the method that it strikes. */
+  /** Injected faults, keyed by the method that they affect. */
   readonly planted: Partial<{
     doctor: Outcome;
     plans: ReadonlyMap<string, "empty" | "changes" | { readonly problem: string }>;
@@ -43,7 +43,7 @@ export class FakeWorld implements CutoverWorld {
     legacyWorker: Partial<LegacyWorkerStatus>;
     /** The legacy worker is started again. */
     restarts: boolean;
-    /** Nobody takes the lease on Nomad. */
+    /** Nomad's worker never takes the lease. */
     notTaken: boolean;
     writers: Partial<Workers>;
     traffic: TrafficStatus;
@@ -53,7 +53,7 @@ export class FakeWorld implements CutoverWorld {
     triggers: Outcome;
     dataBack: Outcome;
   }> = {};
-  /** Told before every call; one that never returns is a kill. */
+  /** Called before every call. A promise that never settles simulates a kill. */
   before: (call: string) => Promise<void> = () => Promise.resolve();
 
   readonly convexUrl = CONVEX;

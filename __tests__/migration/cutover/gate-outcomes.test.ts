@@ -1,4 +1,4 @@
-/** What many checks, and a measured coverage, come to. */
+/** Tests how a list of checks, or a coverage report, becomes a gate's outcome. */
 import { foldChecks } from "../../../scripts/health/acceptance/result";
 import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";

@@ -1,4 +1,4 @@
-/** Gates hold, and after any kill the same command comes to the same end. */
+/** Gates stop the cutover, and after any kill the same command reaches the same end state. */
 import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import { FORWARD, inputs, planOf, ROLL_BACK, run, STEPS, World } from "./core";
@@ -11,12 +11,12 @@ beforeEach(() => {
   world = new World();
 });
 
-/** Runs until the point comes, and not further: what a killed process does. */
+/** Runs the cutover until `point` is reached and never continues, like a killed process. */
 async function killed(point: (reached: () => Promise<never>) => void): Promise<boolean> {
   const dead = new Promise<"dead">((resolve) => point(() => new Promise<never>(() => resolve("dead"))));
   const outcome = await Promise.race([dead, run(ledger, world)]);
   ledger.beforeAppend = ledger.afterAppend = () => Promise.resolve();
-  // The lock ends with its holder.
+  // The lock is released when its holder dies.
   ledger.holder = undefined;
   return outcome === "dead";
 }

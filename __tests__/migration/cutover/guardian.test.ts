@@ -1,4 +1,7 @@
-/** The guardian's entries as gates read them: since when it goes well, what fails, and silence, which is no good news. */
+/**
+ * Tests how gates read the guardian's entries: healthy since when, which triggers fail, and silence, which does not
+ * count as healthy.
+ */
 import fc from "../../properties";
 import { Duration } from "../../../contracts/units";
 import {

@@ -1,4 +1,4 @@
-/** What the ledger promises, on Nomad's double and on a real Nomad. */
+/** The ledger's contract tests, which run against both the Nomad double and a real Nomad. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,9 +12,9 @@ import { NomadVariables } from "../../../scripts/systems/nomad/variables";
 import { run, World } from "./core";
 
 /**
- * Tests of one Nomad.
- * @param endpoint asked in every test: what it is known by after a beforeAll
- * @param wait lets so many milliseconds pass
+ * Defines the ledger tests for one Nomad.
+ * @param endpoint called in every test, because the address is known only after a beforeAll
+ * @param wait lets the given number of milliseconds pass
  */
 export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) => Promise<unknown> = sleep): void {
   const until = async (ms: number, so: () => boolean): Promise<void> => {
@@ -33,7 +33,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
 
   const ask = (method: "GET" | "PUT" | "DELETE", path: string, body?: unknown) =>
     new NomadApi(endpoint()).send(path, { method, body });
-  /** Of a machine and a process. */
+  /** Returns a ledger client for the given operator, process and machine. */
   const ledger = (by = "operator@laptop", pid = 1, machine = by): NomadLedger => {
     processes.add(pid);
     return new NomadLedger({
@@ -112,7 +112,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
         await lock.release();
         break;
       }
-      // Twice the TTL is Nomad's own allowance, and a busy machine's.
+      // The limit covers Nomad's own allowance of twice the TTL, plus a margin for a busy machine.
       if (Date.now() - began > 40_000) throw new Error("the lock of who is gone is still there after 40 s");
       await wait(500);
     }

@@ -1,4 +1,4 @@
-/** The legacy host's processes as a cutover drives them: the scripts are read, and a host in memory answers. */
+/** Tests how a cutover controls the legacy host's processes. An in-memory host interprets the scripts. */
 import { Duration } from "../../../contracts/units";
 import { legacySide } from "../../../scripts/migration/cutover/world/legacy";
 

@@ -1,4 +1,4 @@
-/** The ledger's double: entries in memory, which several executors share, and a point at which the one at work is killed. */
+/** An in-memory ledger that several executors share, with hooks for killing the active executor. */
 import {
   headOf,
   nextEntry,
@@ -15,9 +15,9 @@ export class MemoryLedger implements Ledger {
   /** Abort it to lose the lock that is held. */
   lost = new AbortController();
   private seconds = 0;
-  /** What is appended next goes this way first. */
+  /** Called before each entry is appended. */
   beforeAppend: (body: EntryBody) => Promise<void> = async () => undefined;
-  /** And after it is kept, this way. */
+  /** Called after each entry is appended. */
   afterAppend: (body: EntryBody) => Promise<void> = async () => undefined;
 
   entries(): Promise<readonly Entry[]> {
@@ -49,7 +49,7 @@ export class MemoryLedger implements Ledger {
     });
   }
 
-  /** A line an entry, for golden transcripts. */
+  /** Returns one line per entry, for golden transcripts. */
   lines(): string[] {
     return readChain(this.texts).map(({ body }) => {
       switch (body.kind) {

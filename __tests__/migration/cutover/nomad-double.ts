@@ -1,11 +1,11 @@
-/** Nomad's variables with their locks, as nomad/state/state_store_variables.go has them: a double over real HTTP. */
+/** An HTTP double of Nomad's variables and their locks, following nomad/state/state_store_variables.go. */
 import { randomUUID } from "node:crypto";
 import { double, type Double, type Request } from "../../guardian/doubles";
 
 interface Variable {
   Items: Record<string, string>;
   lock?: { readonly id: string; readonly ttlMs: number; readonly delayMs: number; until: number };
-  /** Until then nobody takes a lock that was lost. */
+  /** End of the lock delay: until this time, a lost lock cannot be acquired. */
   barred?: number;
 }
 interface Body {
@@ -19,7 +19,7 @@ const ms = (text: string | undefined, otherwise: number): number =>
 export class NomadDouble {
   private readonly variables = new Map<string, Variable>();
   private server: Double | undefined;
-  /** Answers of this kind are lost: the write is done. */
+  /** Selects a request whose write is applied but whose response is lost. */
   losesNext: ((request: Request) => boolean) | undefined;
   /** While set, every request fails and changes nothing. */
   leaderless = false;

@@ -32,7 +32,7 @@ describeUnless(missing, "with a Nomad server", () => {
     );
     agent = spawn("nomad", ["agent", "-config", join(folder, "server.hcl")], { stdio: "ignore" });
     for (const end = Date.now() + 60_000; ; await sleep(300)) {
-      // Its own keyring comes a moment after its leader, and variables are encrypted with it.
+      // Variables are encrypted with Nomad's keyring, which is ready shortly after the leader is elected.
       const ready = await fetch(`${address}/v1/var/ready`, {
         method: "PUT",
         body: JSON.stringify({ Path: "ready", Items: { now: "yes" } }),

@@ -13,7 +13,7 @@ import { NomadDouble } from "./nomad-double";
 const nomad = new NomadDouble();
 let address: string;
 let clock: Clock;
-/** Time passes when a test says so, in steps between which requests are answered. */
+/** Simulated time advances in steps of this size, and requests are answered between the steps. */
 const STEP_MS = 500;
 const pause = setTimeout;
 async function pass(ms: number): Promise<void> {

@@ -1,4 +1,4 @@
-/** `gvfx cutover` as an operator types it, over the doubles of ledger and world. */
+/** Runs `gvfx cutover` as an operator would, on doubles of the ledger and the external systems. */
 import { Duration } from "../../../contracts/units";
 import { cutoverCommand } from "../../../scripts/migration/cutover/command";
 import { cutoverSettings } from "../../../scripts/migration/cutover/settings";
@@ -20,7 +20,7 @@ export interface Told {
 
 export class Operator {
   readonly kv = new MemoryKv();
-  /** Verdict of the gate. */
+  /** Verdict of the data move's gate. */
   dataMove = "pass";
 
   constructor(
@@ -54,7 +54,10 @@ export class Operator {
     return { status, out: out.join("\n"), err: err.join("\n") };
   }
 
-  /** Types it, and holds what it says to the command's transcript. @param scene "" for a run that ends well; of any other the last step is shown */
+  /**
+   * Runs the command and compares its output with the transcript.
+   * @param scene "" for a successful run; other scenes show only the last step
+   */
   async reads(scene: string, name: string, ...args: readonly string[]): Promise<Told> {
     const told = await this.types(name, ...args);
     const { out: written, err: complained, status } = told;

@@ -1,4 +1,4 @@
-/** The planner: every transition between no plan, a way forward and a roll-back, done or not. */
+/** Tests the planner on every transition between no plan, a cutover and a rollback, finished or not. */
 import type { Entry } from "../../../scripts/migration/cutover/entry";
 import { planCutover, type Planned } from "../../../scripts/migration/cutover/planner";
 import { inputs, planOf, run, World } from "./core";
@@ -7,7 +7,7 @@ import { MemoryLedger } from "./memory-ledger";
 const ALL = ["preflight", "smoke", "give-worker", "one-writer", "switch-traffic"];
 const BACK = ["take-worker", "traffic-back", "legacy-serves"];
 const steps = (planned: Planned) => planOf(planned).steps;
-/** Each is known by the commands and names in it. */
+/** Returns the planner's problems as text. Tests recognize each by the commands and names in it. */
 const problems = (planned: Planned) => ("problems" in planned ? planned.problems.join("\n") : "");
 
 let ledger: MemoryLedger;
@@ -37,7 +37,7 @@ test("stopped after a change: what is after it, and the first look", async () =>
     plan: { steps: ["preflight", "one-writer", "switch-traffic"] },
     done: ["smoke", "give-worker"],
   });
-  // And again, when that is stopped too: the change was made by a plan before the last one.
+  // The same holds after a second stop, when the change was made by a plan before the last one.
   await run(ledger, world);
   expect(planCutover(inputs(await entries()))).toMatchObject({
     plan: { steps: ["preflight", "one-writer", "switch-traffic"] },
@@ -53,13 +53,13 @@ test("killed in the middle of a change: that change again, and not what was look
     plan: { steps: ["preflight", "give-worker", "one-writer", "switch-traffic"] },
     done: ["smoke"],
   });
-  // The plan that went on was killed in its first look.
+  // The resumed plan was killed during its preflight.
   const again = [
     ...killed,
     ...all.slice(0, all.findIndex(({ body }) => body.kind === "began" && body.step === "preflight") + 1),
   ];
   expect(steps(planCutover(inputs(again)))).toEqual(["preflight", "give-worker", "one-writer", "switch-traffic"]);
-  // In the middle of a look nothing has been changed.
+  // A kill during a check has changed nothing.
   expect(
     steps(
       planCutover(

@@ -1,4 +1,7 @@
-/** Whole procedures over the world's double: a planted fault for each gate, a kill at each call, and the way back from each. */
+/**
+ * Runs whole procedures on the world double: a planted fault for each gate, a kill at each call, and a rollback from
+ * each.
+ */
 import type { Outcome } from "../../../scripts/command/outcome";
 import { FakeWorld } from "./fake-world";
 import { MemoryLedger } from "./memory-ledger";
@@ -15,7 +18,9 @@ beforeEach(() => {
 const FAIL: Outcome = { verdict: "fail", detail: "planted", mend: "fix it" };
 const LEGACY_SERVES = { owner: "legacy", traffic: "legacy", sections: "closed" };
 const NOMAD_SERVES = { owner: "nomad", traffic: "nomad", sections: "open" };
-/** What may be changed before the worker was given: nothing, but for the legacy worker. */
+/**
+ * Returns the switches and the running processes. Before the worker is handed over, only the legacy worker may change.
+ */
 const atLegacy = () => [world.switches(), [...world.running].sort()];
 
 test("success", async () => {
@@ -36,7 +41,7 @@ test("there, back, there and back with the data", async () => {
   for (const data of [false, true]) {
     const began = world.now;
     expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
-    // The second time it is watched as long as the first.
+    // The second watch lasts as long as the first.
     expect(world.now - began).toBe(SETTINGS.watch.milliseconds);
     expect(await perform(ledger, world, "roll-back", { data })).toEqual({ outcome: "finished" });
     expect(await world.switches()).toEqual(LEGACY_SERVES);
@@ -46,7 +51,7 @@ test("there, back, there and back with the data", async () => {
 });
 
 describe("planted: a gate that should hold does, before harm", () => {
-  /** The step that must stop it, what is planted, and what may be so by then. */
+  /** The step that must stop the cutover, the fault's name, the fault, and the changes that are allowed by then. */
   const faults: readonly (readonly [string, string, (world: FakeWorld) => void, readonly string[]])[] = [
     ["preflight", "a node is unhealthy", (w) => (w.planted.doctor = FAIL), []],
     [
@@ -179,7 +184,7 @@ describe("planted: a gate that should hold does, before harm", () => {
     expect(world.changes).toEqual(changed);
     expect([world.most, world.watchEvidence]).toEqual([1, "none"]);
     if (changed.length === 0) expect(await atLegacy()[0]).toEqual(LEGACY_SERVES);
-    // Mended, the same command comes to the end; or the other one comes back.
+    // Once the fault is fixed, the same command finishes the cutover, or the rollback reverts it.
     for (const key of Object.keys(world.planted)) delete world.planted[key as keyof typeof world.planted];
     if (step === "stop-legacy-worker") world.running.add("worker");
     expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
@@ -210,7 +215,10 @@ describe("planted: a gate that should hold does, before harm", () => {
   });
 });
 
-/** Ends a procedure for good at its nth call of the world. @returns whether it came so far */
+/**
+ * Kills a procedure at its nth call to the world double.
+ * @returns whether it reached that call
+ */
 async function killAt(nth: number, direction: "forward" | "roll-back"): Promise<boolean> {
   let calls = 0;
   const dead = new Promise<"dead">(

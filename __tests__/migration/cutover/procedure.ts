@@ -1,4 +1,4 @@
-/** The real steps over the world's double, as `gvfx cutover` would run them. */
+/** Runs the real steps on the world double, as `gvfx cutover` would. */
 import { Duration } from "../../../contracts/units";
 import { runCutover, type Execution } from "../../../scripts/migration/cutover/procedure";
 import type { Direction } from "../../../scripts/migration/cutover/entry";

@@ -2,7 +2,7 @@ import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { checkTraffic } from "../../../scripts/migration/cutover/world/traffic";
 import { createServer, type AddressInfo, type Server } from "node:net";
 
-/** A gateway's double: answers each request by the next of these. */
+/** Starts a gateway double that answers each request with the next of the given responses. */
 function gateway(
   answers: readonly (readonly [number, string | undefined] | "nothing")[],
 ): Promise<{ readonly url: string; readonly server: Server; readonly asked: () => number }> {

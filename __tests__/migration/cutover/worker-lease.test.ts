@@ -1,4 +1,4 @@
-/** The lease as a cutover uses it, over the double of Consul that the lease's commands have. */
+/** Tests how a cutover uses the lease, on the same Consul double as the lease commands' tests. */
 import { connect } from "../../../scripts/systems/connect";
 import { workerLease } from "../../../scripts/migration/cutover/world/worker-lease";
 import { leaseAccess, leaseCommands } from "../../../scripts/worker/lease-access";

@@ -1,4 +1,4 @@
-/** Workers as a machine's processes show them: the script is really run here, over processes made for it. */
+/** Tests finding workers in a machine's process list. The real script runs here, on processes that the tests start. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo, type Server } from "node:net";
@@ -14,7 +14,7 @@ describe("on this machine", () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-writers-"));
     mkdirSync(join(folder, "jobs"));
-    // Connects so often to the port that it is told, says so, and stays.
+    // A fake worker that opens the given number of connections to the given port, reports that, and keeps running.
     writeFileSync(
       join(folder, "jobs/worker.ts"),
       `const net = require("node:net"); let left = Number(process.argv[3]); for (let n = left; n > 0; n--) net.connect(Number(process.argv[2]), "127.0.0.1", () => { if (--left === 0) console.log("there"); }); if (left === 0) console.log("there"); setInterval(() => {}, 1000);`,
@@ -22,7 +22,7 @@ describe("on this machine", () => {
     exchange = createServer((socket) => socket.on("error", () => socket.destroy())).listen(0, "127.0.0.1");
     await new Promise((resolve) => exchange.once("listening", resolve));
   });
-  // Each leads a group: what a shell started ends with it.
+  // Each child leads a process group, so the processes that its shell started are killed with it.
   afterEach(() => running.splice(0).forEach((child) => process.kill(-child.pid!, "SIGKILL")));
   afterAll(async () => {
     await new Promise((resolve) => exchange.close(resolve));
@@ -49,7 +49,7 @@ describe("on this machine", () => {
     await new Promise((resolve) => child.stdout!.once("data", resolve));
     return child.pid!;
   }
-  /** Those that these tests started; others may run here. */
+  /** Returns only the workers that these tests started. Others may be running on this machine. */
   function seen(hosts: readonly string[] = ["127.0.0.1"]) {
     const { stdout, status } = spawnSync("sh", ["-s"], { input: writersScript(hosts), encoding: "utf8" });
     expect(status).toBe(0);

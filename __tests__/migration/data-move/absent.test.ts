@@ -1,4 +1,7 @@
-/** Every gate of the data move stops when the thing it wants is absent, although nothing reports an error. Runs on the double. */
+/**
+ * Every gate of the data move stops when the thing it checks for is absent, even if nothing reports an error. Runs on
+ * the double.
+ */
 import type { Facts } from "../../../scripts/migration/data-move/facts";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
@@ -46,7 +49,7 @@ const ABSENT: readonly (readonly [Id, string, Plant, RegExp, Id?])[] = [
   ["resume-trading", "the release", (w) => (w.api.setKillSwitch = doNothing), /still halted/],
 ];
 
-/** Steps that judge nothing, and why they need not. */
+/** Steps that are not gates, each with the reason. */
 const NOT_GATES: Partial<Record<Id, string>> = {
   functions: "without the functions the worker cannot begin the run that `writing` requires",
   announce: "the move does not depend on the alert receiver",

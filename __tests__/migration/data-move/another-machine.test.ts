@@ -1,4 +1,7 @@
-/** Moves of one environment from several machines, each with a journal of its own; and a world that changed while a move stood still. */
+/**
+ * Tests moves of one environment from several machines, each with its own journal, and changes made while a move is
+ * suspended.
+ */
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MemoryJournal, options } from "./drive";
@@ -47,7 +50,7 @@ test("a move resumed after another one, whose lock an operator removed, overwrit
   expect([state.running, state.target.rows.trades]).toEqual([{ worker: true, api: true }, live.trades]);
 });
 
-/** What changes, and by what it is known in the words of the refusal. */
+/** Each change, with the text that identifies it in the refusal. */
 const CHANGED: readonly (readonly [string, (world: FakeWorld) => void, string])[] = [
   ["the worker's owner", (world) => (world.state.owners.worker = "nomad"), "worker-owner"],
   ["the evidence", (world) => (world.state.evidence = { verdict: "pass", record: '{"move":"m0"}' }), "data-move: pass"],

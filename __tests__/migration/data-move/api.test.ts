@@ -1,4 +1,4 @@
-/** The legacy API and Consul as a move asks them, against servers that answer as the real ones do. */
+/** Tests a move's clients for the legacy API and Consul, against servers that respond like the real ones. */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
@@ -19,7 +19,7 @@ afterEach(async () => {
   servers = [];
 });
 
-/** @param answers by "METHOD path"; a number is a status with an error of the app's */
+/** @param answers responses by "METHOD path"; a number is a status, sent with an error in the app's format */
 async function serve(
   answers: Readonly<Record<string, unknown>>,
 ): Promise<{ readonly address: string; readonly heard: Heard[] }> {
@@ -40,7 +40,7 @@ async function serve(
   return { address: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, heard };
 }
 
-/** An answer that was not the one asked for. */
+/** Matches the error for an unexpected response status. */
 const answered = (status: number): Error => expect.objectContaining({ name: "UnexpectedAnswer", status }) as Error;
 
 const api = (address: string, token?: string) => legacyApi(address, async () => token);

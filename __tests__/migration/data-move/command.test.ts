@@ -1,4 +1,4 @@
-/** `gvfx data move` as it is typed: exit codes, what is said, and how one command takes up what another left. */
+/** Tests the `gvfx data move` command line: exit codes, output, and how one command resumes another's work. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
@@ -87,7 +87,7 @@ test.each([["--replace-everything"], ["--app-cannot-trade"], ["--accept-mixed-nu
     await typed("move", "undo");
     world.faults.importLoses = "trades";
     expect((await typed("move", flag)).code).toBe(1);
-    // It goes on, to the same defect.
+    // The move resumes, and stops at the same defect.
     expect((await typed("move", "--resume", flag)).said).toContain("trades");
   },
 );

@@ -1,4 +1,4 @@
-/** Moves in memory, with a journal that outlives its writer. */
+/** Runs moves in memory, with a journal that survives the death of its writer. */
 import type { Entry, Journal, NewEntry } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
@@ -8,11 +8,11 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { FakeWorld, Killed, SETTINGS } from "./fake-world";
 
 export class MemoryJournal implements Journal {
-  /** After how many entries the machine dies. */
+  /** Number of entries after which the operator's machine dies. */
   dieAfter = Infinity;
   readonly lines: Entry[] = [];
 
-  /** @param world that dies together with the journal's writer */
+  /** @param world dies together with the journal's writer */
   constructor(
     private readonly world: FakeWorld,
     replaceEverything = false,
@@ -58,7 +58,7 @@ export function options(world: FakeWorld, journal: Journal, overrides: Partial<M
   };
 }
 
-/** Runs until it ends, dying on the way where it is told to, and taking it up again. */
+/** Runs a move to its end, resuming it after the configured kill. */
 export async function moveThroughDeath(world: FakeWorld, journal: MemoryJournal): Promise<void> {
   await performMove(options(world, journal)).catch((error: unknown) => {
     if (!world.dead) throw error;
@@ -75,7 +75,7 @@ export async function undoThroughDeath(world: FakeWorld, journal: MemoryJournal,
   if (replayJournal(journal.entries()).state !== "undone") await undoMove(options(world, journal), giveUp);
 }
 
-/** The machine is switched on again. */
+/** Restarts the operator's machine after a kill. */
 export function revive(world: FakeWorld, journal: MemoryJournal): void {
   world.dead = false;
   world.killAt = undefined;
@@ -85,7 +85,7 @@ export function revive(world: FakeWorld, journal: MemoryJournal): void {
 /** Plants a defect. */
 export type Plant = (world: FakeWorld) => void;
 
-/** What stands in a move's way before anything is changed. */
+/** Returns the blockers that a move finds before it changes anything. */
 export async function problems(
   plant: Plant,
   settings: Partial<MoveSettings> = {},

@@ -1,4 +1,4 @@
-/** What an environment may say of a move, each error planted. */
+/** Tests the validation of an environment's data move settings, with each error planted. */
 import { accessGrants } from "../../../constructs/tailnet/access-grants";
 import { tailnetTags } from "../../../constructs/tailnet/policy";
 import { EnvironmentError, parseEnvironment } from "../../../environments/parse";
@@ -18,7 +18,7 @@ function findings(edits: Readonly<Record<string, unknown>>, input: EnvironmentIn
   }
 }
 
-/** What is wrong, and at which place that is found. */
+/** Planted errors, each with the field at which it must be reported. */
 const PLANTED: readonly (readonly [string, Record<string, unknown>, string])[] = [
   ["a branch in place of a commit", { "dataMove.app.revision": "main" }, "dataMove.app.revision"],
   [

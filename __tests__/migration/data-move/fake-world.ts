@@ -42,7 +42,7 @@ export const SETTINGS: MoveSettings = {
   },
 };
 
-/** The operator's machine is switched off in the midst of something. */
+/** Thrown when the operator's machine dies during an operation. */
 export class Killed extends Error {}
 
 type Rows = Record<string, string[]>;
@@ -59,11 +59,11 @@ export interface State {
   source: ConvexState;
   target: ConvexState;
   killSwitch: KillSwitch;
-  /** The operator's, as Consul has it. */
+  /** The operator's trading halt, as stored in Consul. */
   halt?: Halt;
   openOrders: number;
   evidence: Evidence;
-  /** Who has Consul's lock. */
+  /** The holder of the Consul lock. */
   lock: string | undefined;
   owners: { worker: string | undefined; traffic: string | undefined };
   timescale: { source: Record<string, string[]>; target: Record<string, string[]> };
@@ -101,7 +101,7 @@ export class FakeWorld implements World {
   /** Files of the operator's machine. */
   readonly disk = new Map<string, Rows>();
   readonly world: World;
-  /** What systemd, or a shell, has given the processes besides their env files. */
+  /** Variables that systemd or a shell passed to the processes, in addition to their env files. */
   readonly processVariables: Record<string, string> = {};
   /** Ids of completed imports. */
   private readonly imports: Record<"legacy" | "nomad", string[]> = { legacy: ["i0"], nomad: [] };
@@ -128,9 +128,9 @@ export class FakeWorld implements World {
   } = {};
   free = 2 ** 40;
   reachable = true;
-  /** Call number at which it dies; after the call's effect, or before. */
+  /** The number of the call at which the operator's machine dies, and whether that call takes effect first. */
   killAt: { call: number; after: boolean } | undefined;
-  /** Nothing is asked and nothing is written any more: what the code makes of the error is never seen. */
+  /** While true, no call or write has any effect, so the code's error handling leaves no trace. */
   dead = false;
   private time = Date.parse("2026-02-01T12:00:00Z");
   readonly host: World["host"];
@@ -228,7 +228,7 @@ export class FakeWorld implements World {
     this.app = this.mortal("app", { name: "abc of git", check: async () => undefined, place: async () => undefined });
   }
 
-  /** As the environment names the database of TIMESCALE_URL. */
+  /** Adds the database of TIMESCALE_URL, as if the environment named it. */
   withTimescale(): this {
     const { timescale } = this.state;
     this.timescale = this.mortal("timescale", {
@@ -262,7 +262,7 @@ export class FakeWorld implements World {
     return this;
   }
 
-  /** Another Convex than the one that the operator's machine reaches, when the name is resolved otherwise there. */
+  /** Returns the imports that the legacy host sees. A fault can make the name resolve to a different Convex there. */
   async importsFromHost(): Promise<readonly string[]> {
     if (this.dead) throw new Killed();
     return this.faults.hostSeesOther ? ["i9"] : [...this.imports.nomad];
@@ -273,7 +273,9 @@ export class FakeWorld implements World {
     return undefined;
   }
 
-  /** What an operator would look at afterwards: all but the functions, which stay deployed. */
+  /**
+   * Returns the state that an operator would inspect afterwards: everything except the functions, which stay deployed.
+   */
   essence(): unknown {
     const { target, ...rest } = this.state;
     const files = Object.fromEntries(Object.entries(rest.files).filter(([path]) => !path.includes(".before-move-")));
@@ -294,7 +296,7 @@ export class FakeWorld implements World {
     nomad: { killSwitch: { enabled: false, reason: null } },
   };
 
-  /** The switch is kept in the Convex that the API has. */
+  /** Returns the Convex that the API uses, which stores the kill switch. */
   private convexOfApi(): { killSwitch: KillSwitch } {
     this.mustRun();
     return this.envValue("backend/.env", "CONVEX_URL") === NEW_URL ? this.switches.nomad : this.switches.legacy;
@@ -338,7 +340,7 @@ export class FakeWorld implements World {
     } as never;
   }
 
-  /** The keys that a look asks for, as the app's scripts source them. */
+  /** Returns the Timescale variables that an inspection reads, as the app's scripts source them from the env files. */
   private fromFiles(): Record<string, string> {
     return Object.fromEntries(
       [...SETTINGS.envFiles].reverse().flatMap((path) =>
@@ -413,7 +415,7 @@ export class FakeWorld implements World {
     };
   }
 
-  /** Time passes: a running worker begins a run each minute, in the Convex that it has; an overlooked writer writes too. */
+  /** Advances time. A running worker starts a run each minute in its Convex, and an overlooked writer also writes. */
   private tick(ms: number): void {
     this.time += ms;
     const { state } = this;

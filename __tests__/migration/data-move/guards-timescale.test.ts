@@ -1,4 +1,4 @@
-/** Guards of a move that takes the database of TIMESCALE_URL along, each with the defect planted that it is there for. */
+/** Tests the guards of a move that includes the database of TIMESCALE_URL, each with the defect that it must catch. */
 import { RL_OPS_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
 import { problems } from "./drive";
 import { FakeWorld, NEW_URL } from "./fake-world";
@@ -77,7 +77,7 @@ describe("the database of TIMESCALE_URL", () => {
         inAnotherFile(),
       ));
 
-    /** What the processes have once they were started. */
+    /** Sets the database URL that the processes have after their next start. */
     const startsWith = ({ host, processVariables }: FakeWorld, url: string): void => {
       const { start } = host;
       Object.assign(host, {

@@ -1,4 +1,6 @@
-/** Each guard of a move, with the defect planted that it is there for; those of the database are in guards-timescale.test.ts. */
+/**
+ * Tests each guard of a move with the defect that it must catch. The database's guards are in guards-timescale.test.ts.
+ */
 import { Duration, Size } from "../../../contracts/units";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import { MemoryJournal, options, problems, type Plant } from "./drive";
@@ -64,7 +66,7 @@ test("a switch is off when the app reads it so, from any of its files", async ()
       switchesOn: ["TIMESCALE_MARKET_DATA_ENABLED"],
     }),
   ).toEqual([expect.stringContaining("TIMESCALE_MARKET_DATA_ENABLED")]);
-  // The file that counts first says it.
+  // The file with the highest precedence decides.
   expect(
     await problems((world) => {
       world.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=off\n";
@@ -163,7 +165,7 @@ describe("a row that is changed in place after the export", () => {
       },
     });
     await operator.types("move");
-    // At once it is not exported a fourth time: each lengthens the freeze.
+    // When the switch follows at once, there is no fourth export: each export lengthens the freeze.
     expect(calls.filter((call) => call === "legacy.exportTo")).toHaveLength(3);
     faults.hostSeesOther = false;
     await clock.wait(20 * 60_000, new AbortController().signal);

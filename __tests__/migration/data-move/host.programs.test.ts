@@ -1,4 +1,4 @@
-/** The scripts for the legacy host, run for real by this machine's shell on a checkout of a moment. */
+/** Runs the legacy host's scripts in this machine's shell, on a temporary checkout. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import {
   appendFileSync,
@@ -21,13 +21,13 @@ import { Duration } from "../../../contracts/units";
 import { importsFromHost } from "../../../scripts/migration/data-move/world/host-convex";
 import { legacyHost, type HostCommands } from "../../../scripts/systems/legacy/host";
 
-// A shell takes a second where others compute.
+// Starting a shell can take a second on a busy machine.
 
 let folder: string;
 let checkout: string;
 let children: ChildProcess[];
 
-/** As ssh's remote shell reads it. */
+/** Runs a script the way ssh's remote shell does. */
 const run = async (script: string): Promise<string[]> => {
   const { status, stdout, stderr } = await new Promise<{ status: number | null; stdout: string; stderr: string }>(
     (done) => {
@@ -72,7 +72,7 @@ beforeEach(() => {
     mkdirSync(join(checkout, "backend/src", name), { recursive: true });
     writeFileSync(join(checkout, "backend/src", name, program), "");
   }
-  // A bun that runs anything for a minute; told so, it does not end at SIGTERM.
+  // A double of bun that runs for a minute, whatever its arguments. It can be configured to ignore SIGTERM.
   writeFileSync(
     join(folder, "bun"),
     '#!/bin/bash\nif [ -n "$STUBBORN" ]; then trap "" TERM; fi\nfor n in $(seq 600); do sleep 0.1; done\n',

@@ -66,7 +66,7 @@ test("a second command is kept away while the first lives, and a dead one's lock
   const release = lockMoves(folder);
   expect(() => lockMoves(folder)).toThrow(`(process ${process.pid})`);
   release();
-  // No process has this number: it is above what Linux gives.
+  // No process has this PID: it is above Linux's maximum.
   writeFileSync(join(folder, "lock"), "99999999\n");
   lockMoves(folder)();
 });

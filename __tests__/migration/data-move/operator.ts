@@ -1,4 +1,4 @@
-/** `gvfx data move` as an operator types it, over the world in memory. */
+/** Runs `gvfx data move` as an operator would, on the in-memory world. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ export const environment = {
   dataMove: { ...production.dataMove, convexUrl: NEW_URL, ordersWithin: Duration.seconds(10) },
 };
 
-/** The platform's app has the switches of the legacy host. */
+/** Returns an environment in which the platform's app has the same switches as the legacy host. */
 function alike({ state, processVariables }: FakeWorld): typeof environment {
   const texts = Object.values(state.files).join("\n");
   const switches = Object.fromEntries(
@@ -47,9 +47,9 @@ export interface Told {
 }
 
 export class Operator {
-  /** Of this machine, where moves are kept. */
+  /** The folder in which this operator's machine stores its moves. */
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-move-"));
-  /** What each world was opened with. */
+  /** The value of `acceptMixedNumbers` each time the world was opened. */
   readonly accepted: boolean[] = [];
 
   constructor(readonly world = new FakeWorld()) {
@@ -78,12 +78,15 @@ export class Operator {
     return { code: process.exitCode as number | undefined, out: out.join("\n"), said: said.join("\n") };
   }
 
-  /** How its last move stands. */
+  /** Returns the state of the latest move. */
   async state(): Promise<MoveStatus["state"]> {
     return (JSON.parse((await this.types("move", "status", "--json")).out) as MoveStatus).state;
   }
 
-  /** Types it, and holds what it says to the command's transcript. @param scene "" for a run that ends well; of any other the last steps are shown */
+  /**
+   * Runs the command and compares its output with the transcript.
+   * @param scene "" for a successful run; other scenes show only the last steps
+   */
   async reads(scene: string, name: string, ...args: readonly string[]): Promise<Told> {
     const told = await this.types(...name.split(" "), ...args);
     const { out: written, said: complained, code: status } = told;
@@ -103,14 +106,14 @@ export class Operator {
   }
 }
 
-/** After a move that ended well. */
+/** Returns an operator who has completed a successful move. */
 export async function moved(world = new FakeWorld()): Promise<Operator> {
   const operator = new Operator(world);
   expect((await operator.types("move")).code).toBe(0);
   return operator;
 }
 
-/** A move that must stop: at which step, and what is said then, is the scene of that name. */
+/** Runs a move that must stop, and compares the step and the output with the named transcript scene. */
 export async function stops(
   scene: string,
   plant: Plant,

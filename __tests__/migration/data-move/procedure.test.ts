@@ -13,7 +13,7 @@ async function moved(): Promise<{ world: FakeWorld; journal: MemoryJournal }> {
   return { world, journal };
 }
 
-/** How the world is without anybody's worker: its rows depend on how long everything took. */
+/** Returns the world's state without the workers' rows, which depend on how long everything took. */
 function settled(world: FakeWorld): unknown {
   const essence = world.essence() as {
     target: { rows: Record<string, string[]> };
@@ -22,7 +22,7 @@ function settled(world: FakeWorld): unknown {
   };
   for (const { rows } of [essence.target, essence.source])
     if (rows.ingestion_runs) rows.ingestion_runs = rows.ingestion_runs.filter((run) => run < "2026-02");
-  // An undo ends what the stopped worker has left in legacy's own.
+  // An undo closes the runs that the stopped worker left in legacy's Convex.
   essence.source.rows.ingestion_runs = essence.source.rows.ingestion_runs?.map((run) =>
     run.replace("running", "failed"),
   );
@@ -52,7 +52,7 @@ test("a move ends with the data in the new Convex, the legacy processes on it, a
     freeze: { stoppedSeconds: number; haltedSeconds: number };
     compared: object;
   };
-  // A run began while orders were waited for.
+  // A run started during the wait for orders.
   expect(record).toMatchObject({
     move: "m1",
     criticalTables: { trades: 2 },
@@ -74,7 +74,7 @@ test("trading halts before orders are reconciled, the worker stops before the AP
   const at = (call: string): number => world.calls.indexOf(call);
   expect(at("api.setKillSwitch")).toBeLessThan(at("api.reconcile"));
   expect(at("api.reconcile")).toBeLessThan(at("host.stop"));
-  // The first is a trial.
+  // The first export is the trial export.
   expect(at("host.stop")).toBeLessThan(world.calls.indexOf("legacy.exportTo", at("legacy.exportTo") + 1));
   expect(at("keys.setEvidence")).toBeLessThan(at("host.replaceFile"));
   expect(at("host.replaceFile")).toBeLessThan(at("host.start"));

@@ -1,7 +1,6 @@
 /**
- * A whole move with the real convex CLI between two doubles of Convex, with the app's API
- * and worker (doubles) as hand-started processes on this machine. In memory are only the
- * way to the host, which is a shell instead of SSH, and Consul.
+ * Runs a whole move with the real convex CLI between two Convex doubles, with doubles of the app's API and worker as
+ * hand-started local processes. Consul is in memory, and a local shell replaces SSH to the host.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -47,7 +46,7 @@ async function freePort(): Promise<number> {
   return port;
 }
 
-/** @param home whose profile says where bun is, as on a real host */
+/** @param home a home directory whose profile puts bun on the PATH, as on a real host */
 const runAt =
   (home: string) =>
   (script: string): Promise<string[]> =>
@@ -64,7 +63,7 @@ const runAt =
       sh.stdin.end(script);
     });
 
-/** Its REST half: the worker asks for what it does not hear. */
+/** Serves only the exchange double's REST API. Without a stream, the worker polls. */
 async function serveExchange(): Promise<Server> {
   const exchange = new Exchange(() => []);
   const server = createHttpServer((request, response) => {

@@ -1,4 +1,4 @@
-/** The database of TIMESCALE_URL moved by the real programs, where this machine has them. */
+/** Moves the database of TIMESCALE_URL with the real Postgres programs, if this machine has them. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
@@ -126,7 +126,7 @@ described("with a Postgres of this machine", () => {
     await database.bringBack("given up.dump");
     expect([...(await database.fingerprint("nomad")).keys()]).toEqual([...before.keys()]);
     await database.clear();
-    // As an app leaves it that has started and been used by nobody.
+    // The state left by an app that has started but has not been used.
     sql("platform", "CREATE TABLE trades (id text)");
     expect(await database.check(false)).toEqual([]);
   });

@@ -1,4 +1,4 @@
-/** Each guard of the way back, with the defect planted that it is there for. */
+/** Tests each guard of the undo with the defect that it must catch. */
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MemoryJournal, options } from "./drive";
@@ -7,7 +7,7 @@ import { moved, Operator } from "./operator";
 
 const GIVE_UP = ["move undo", "--give-up-new-writes"] as const;
 
-/** Stopped in the freeze, by an import that lost a row. */
+/** Returns an operator whose move stopped during the freeze, because the import lost a row. */
 async function frozen(): Promise<Operator> {
   const operator = new Operator();
   operator.world.faults.importLoses = "trades";

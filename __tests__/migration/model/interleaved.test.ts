@@ -1,6 +1,6 @@
 /**
- * The real procedures, two terminals of two machines at once, their calls in any order, with kills and lost answers:
- * never two workers, and never data that no command finds again.
+ * Runs the real procedures from terminals on two machines at once, with their calls in any order, kills and lost
+ * responses. Two workers must never run, and no data may become unrecoverable.
  *
  * GVFX_ORDERS: how many orders are tried (default 200; CI tries 1000).
  */
@@ -44,14 +44,18 @@ function perform(
   });
 }
 
-/** What the refusals say to an operator who finds a procedure half done. */
+/** The command that a refusal tells the operator to run, for each kind of half-done procedure. */
 const GOES_ON: Readonly<Partial<Record<string, Command>>> = {
   "data-move": "data move",
   cutover: "cutover run",
   "roll-back": "roll-back",
 };
 
-/** @param stretches calls for which each terminal goes on, in turn @returns what is wrong */
+/**
+ * Runs the terminals' commands interleaved.
+ * @param stretches the number of calls that each terminal makes, in turn
+ * @returns the violations found
+ */
 async function play(terminals: readonly Terminal[], stretches: readonly number[], broken = false): Promise<string[]> {
   const machines = new Machines(broken);
   const processes = new Processes(stretches, machines.look);
@@ -63,10 +67,10 @@ async function play(terminals: readonly Terminal[], stretches: readonly number[]
   const recover = async (): Promise<void> => {
     for (let tries = 0; tries < 6 && machines.claims.length > 0; tries++)
       for (const { kind, id } of machines.claims) {
-        // A move goes on where its journal is; what a roll-back needs of it is on that machine too.
+        // A move resumes on the machine that has its journal. The files that a rollback needs are there too.
         const its = homes.findIndex((kept) => kept.some((move) => move.id === id));
         const home = its < 0 ? tries % homes.length : its;
-        // The next operator removes what ended with its process.
+        // The next operator's command removes any claim that ended with its process.
         await perform(machines, processes, { command: GOES_ON[kind] ?? "give nomad", fate: WELL }, home, homes[home]);
       }
   };
@@ -95,7 +99,7 @@ test("in any order, one worker, and all data", async () => {
   await fc.assert(inAnyOrder, { numRuns: Number(process.env.GVFX_ORDERS ?? 200) });
 });
 
-/** The worker given away at each call of a data move, whose thaw starts legacy's. */
+/** Gives the worker to Nomad at each call of a data move, whose thaw starts legacy's worker. Returns the violations. */
 async function givenAway(broken?: boolean): Promise<Set<string>> {
   const [move, give] = (["data move", "give nomad"] as const).map((command): Terminal => [{ command, fate: WELL }]);
   const wrong = new Set<string>();

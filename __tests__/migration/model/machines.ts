@@ -1,6 +1,6 @@
 /**
- * One legacy host, one Consul, one ledger and two Convexes, which the real procedures share: those of a data move and of
- * a cutover are two views of the same state. Its legacy worker knows of no lease, which is the case that can go wrong.
+ * One legacy host, one Consul, one ledger and two Convexes, shared by the real procedures: the data move and the
+ * cutover see the same state. The legacy worker does not use the lease, which is the case that can go wrong.
  */
 import type { Direction } from "../../../scripts/migration/cutover/entry";
 import { runCutover } from "../../../scripts/migration/cutover/procedure";
@@ -43,14 +43,14 @@ export class Machines {
   });
   private frontend = true;
   private sections = "closed";
-  /** Two at once after any call is what must never be. */
+  /** The largest number of workers that ran at once after any call. It must never reach two. */
   mostWorkers = 0;
-  /** First words of all rows that any Convex ever had. */
+  /** The first word of every row that any Convex has ever held. */
   private readonly written = new Set<string>();
   private moveNumber = 0;
   private beat = 0;
 
-  /** @param broken neither claims nor the owner are looked at: each of the two would save the other */
+  /** @param broken disables both the claims and the owner check, since either alone would prevent the fault */
   constructor(private readonly broken = false) {
     const { state } = this.legacy;
     Object.defineProperty(this.kv, "at", {
@@ -78,7 +78,7 @@ export class Machines {
     for (const rows of this.rows()) for (const row of rows) this.written.add(row.split(" ")[0]);
   };
 
-  /** Rows that are in no Convex and in no file that a command keeps or names. */
+  /** Returns the rows that are in no Convex, and in no file that a command keeps or names. */
   lost(): string[] {
     const found = new Set([...this.rows(), ...this.kept()].flat().map((row) => row.split(" ")[0]));
     return [...this.written].filter((row) => !found.has(row));
@@ -110,7 +110,7 @@ export class Machines {
     });
   }
 
-  /** Each living process writes its claim anew. */
+  /** Sends a heartbeat for the claim of each living process. */
   private beatOf(living: ReadonlySet<string>): void {
     const claims = this.claims as readonly {
       readonly kind: ClaimKind;
@@ -124,7 +124,7 @@ export class Machines {
       );
   }
 
-  /** `gvfx data move`, or its --resume where one has not ended. */
+  /** Runs `gvfx data move`, with --resume if a move is unfinished. */
   async move(process: Process, processes: Processes, kept: StoredMove[]): Promise<void> {
     const last = lastMove(kept);
     const state = last && replayJournal(last.journal.entries()).state;
@@ -138,7 +138,7 @@ export class Machines {
     return performMove(await this.mover(process, processes, begun));
   }
 
-  /** `gvfx data move undo`, with the word for new writes where it is asked for. */
+  /** Runs `gvfx data move undo`, with --give-up-new-writes if that is required. */
   async undo(process: Process, processes: Processes, kept: readonly StoredMove[]): Promise<void> {
     const last = lastMove(kept);
     if (last && replayJournal(last.journal.entries()).state !== "undone")
@@ -172,7 +172,7 @@ export class Machines {
     return options(legacy, journal, { world, folder });
   }
 
-  /** `gvfx cutover run` and `roll-back`. */
+  /** Runs `gvfx cutover run` or `gvfx cutover roll-back`. */
   async cutover(
     process: Process,
     processes: Processes,
@@ -202,7 +202,7 @@ export class Machines {
     });
   }
 
-  /** Its lock ends with its holder. */
+  /** Returns a process's view of the ledger, whose lock is released when its holder dies. */
   private ledgerOf(process: Process, processes: Processes): Ledger {
     const { ledger } = this;
     return {
@@ -270,7 +270,9 @@ export class Machines {
     return view;
   }
 
-  /** `gvfx lease give nomad --legacy-worker-stopped`, whose own look counts, and not what was stated. */
+  /**
+   * Runs `gvfx lease give nomad --legacy-worker-stopped`. The command's own check overrides the operator's statement.
+   */
   async give(process: Process, processes: Processes): Promise<void> {
     const { state } = this.legacy;
     const held = await this.claimsOf(process, processes).take("give-nomad");
@@ -278,14 +280,17 @@ export class Machines {
     await held.release();
   }
 
-  /** What an operator does by hand where the owner's worker is legacy's and does not run: docs/guides/legacy-lease.md. */
+  /**
+   * Starts legacy's worker if legacy is the owner and it is not running, as an operator does:
+   * docs/guides/legacy-lease.md.
+   */
   startByHand(): void {
     if (this.workers.length === 0 && this.legacy.state.owners.worker === "legacy")
       this.legacy.state.running.worker = true;
   }
 }
 
-/** The methods of a proxy, which a spread leaves out. */
+/** Copies a proxy's methods, which a spread would leave out. */
 const pick = ({
   owners,
   halt,

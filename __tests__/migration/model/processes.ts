@@ -1,6 +1,8 @@
-/** Processes that take turns: at each call to the world it is decided who goes on, who is killed, and whose answer is lost. */
+/**
+ * Schedules simulated processes: each call to the world decides which one continues, is killed, or loses its response.
+ */
 
-/** What befalls one command: nothing, or a kill or a lost answer at one of its calls. */
+/** The fault that one command suffers: none, or a kill or a lost response at one of its calls. */
 export interface Fate {
   readonly at: number;
   readonly what: "nothing" | "killed before" | "killed after" | "answer lost";
@@ -8,27 +10,27 @@ export interface Fate {
 
 export class Processes {
   private readonly waiting: { readonly terminal: number; readonly go: () => void }[] = [];
-  /** Names of those that live: their claims beat. */
+  /** Names of the living processes, whose claims get heartbeats. */
   readonly living = new Set<string>();
-  /** By the last command that was refused or failed. */
+  /** The error message of the last command that was refused or failed. */
   said = "";
-  /** Terminals at which a command is at work. */
+  /** Terminals that are running a command. */
   private readonly busy = new Set<number | undefined>();
   private count = 0;
 
-  /** Terminal of each turn; where that one does not wait, another. */
+  /** The terminal scheduled for each turn. If it has no waiting call, another terminal runs. */
   private readonly order: readonly number[];
 
-  /** @param stretches terminals in turn, each with how many calls it goes on for */
+  /** @param stretches the number of calls that each terminal makes, in turn */
   constructor(
     stretches: readonly number[],
-    /** After each call. */
+    /** Called after each call. */
     private readonly look: () => void,
   ) {
     this.order = stretches.flatMap((turns, index) => Array<number>(turns).fill(index % 2));
   }
 
-  /** @returns once it has ended, or was killed */
+  /** Runs a command at a terminal, and resolves once it has ended or was killed. */
   async start(terminal: number, fate: Fate, command: (process: Process) => Promise<unknown>): Promise<void> {
     const name = `p${++this.count}`;
     this.living.add(name);
@@ -60,7 +62,7 @@ export class Processes {
       await settled();
       const wanted = this.order[turn];
       const next = this.waiting.findIndex(({ terminal }) => terminal === wanted);
-      // It is at the disk, and comes to its next call.
+      // The scheduled terminal is busy with disk I/O, so wait for its next call.
       if (next < 0 && this.busy.has(wanted)) continue;
       this.waiting.splice(Math.max(0, next), 1)[0]?.go();
       turn++;
@@ -73,7 +75,7 @@ export class Processes {
   }
 }
 
-/** All promises have been answered by then. */
+/** Resolves after all pending promise callbacks have run. */
 const settled = (): Promise<void> => new Promise((go) => void setImmediate(go));
 
 export class Process {
@@ -104,7 +106,7 @@ export class Process {
     return result;
   }
 
-  /** Everything of an object is a call. */
+  /** Wraps an object so that each of its methods is a scheduled call. */
   seen<T extends object>(object: T): T {
     return new Proxy(object, {
       get: (target, key) => {
@@ -116,7 +118,7 @@ export class Process {
     });
   }
 
-  /** It never comes back from its call. */
+  /** Kills the process: its current call never returns. */
   private die<T>(): Promise<T> {
     this.end();
     return new Promise<T>(() => undefined);

@@ -1,4 +1,6 @@
-/** The cutover stack against a real Consul: evidence opens its gates, and keys that run time changed are left alone. */
+/**
+ * Tests the cutover stack against a real Consul: evidence opens its gates, and keys changed at run time are left alone.
+ */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { createServer, type AddressInfo } from "node:net";
 import { parseEnvironment } from "../../../environments/parse";
@@ -19,7 +21,7 @@ async function freePort(): Promise<number> {
   return port;
 }
 
-/** The switches and the evidence of the stack; what needs Nomad or another stack's state is left out. */
+/** Writes the stack's switches and evidence, without the resources that need Nomad or another stack's state. */
 function write(consul: string, edits: Readonly<Record<string, unknown>>): void {
   const { cutover } = synthesizeStacks(
     parseEnvironment("planted", edited(production, { protect: false, "consul.address": consul, ...edits })),

@@ -1,4 +1,4 @@
-/** What is deployed, asked of the real Terraform. */
+/** Tests querying the real Terraform for what is deployed. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";

@@ -1,4 +1,6 @@
-/** The stacks under the real Terraform with the real providers, and the jobs under the real Nomad, where there are any. */
+/**
+ * Validates the stacks with the real Terraform and providers, and the jobs with the real Nomad, if these are installed.
+ */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +19,7 @@ const outdir = mkdtempSync(join(tmpdir(), "gvfx-stacks-"));
 afterAll(() => rmSync(outdir, { recursive: true }));
 synthesize(environment, outdir);
 
-// The vultr provider wants a key to be set even to validate; it is not used.
+// The Vultr provider requires a key even to validate, but does not use it.
 const env = { ...process.env, VULTR_API_KEY: "validate-only", CHECKPOINT_DISABLE: "1", TF_IN_AUTOMATION: "1" };
 const terraform = (folder: string, ...args: string[]) =>
   spawnSync("terraform", [`-chdir=${folder}`, ...args], { env, encoding: "utf8", timeout: 60_000 });
@@ -46,7 +48,7 @@ describeUnless(skipped, "an image without a digest", () => {
     const appOut = mkdtempSync(join(tmpdir(), "gvfx-precondition-"));
     const app = new App({ outdir: appOut });
     const stack = new TerraformStack(app, "precondition");
-    // Nothing answers there: whether a deploy is refused must be known before Nomad is asked.
+    // Nothing listens at this address: a deploy must be refused before Nomad is contacted.
     new NomadProvider(stack, "nomad", { address: "http://127.0.0.1:1" });
     new NomadJob(stack, "api", {
       job: JOB_BUILDERS.api(environment, images),
@@ -82,7 +84,7 @@ describeUnless(skipped, "an image without a digest", () => {
       write(images, required);
       const apply = await folder.run("apply", "-input=false", "-auto-approve");
       expect(apply.output).not.toMatch(REFUSED);
-      // It came as far as asking Nomad.
+      // The apply got as far as contacting Nomad.
       expect(apply.output).toMatch(/connection refused/);
     }
   });
@@ -94,7 +96,7 @@ describeUnless(nomad ? undefined : "nomad is not on PATH", "nomad job validate a
   test.each(JOB_KEYS)("%s", (key) => {
     const file = join(outdir, `${key}.nomad.json`);
     writeFileSync(file, renderJobJson(JOB_BUILDERS[key](environment, pinned), 2));
-    // An address at which nothing answers makes it validate by itself.
+    // With an unreachable address, the Nomad CLI validates the job locally.
     const result = spawnSync("nomad", ["job", "validate", "-json", file], {
       env: { PATH: process.env.PATH, NOMAD_ADDR: "http://127.0.0.1:1" },
       encoding: "utf8",

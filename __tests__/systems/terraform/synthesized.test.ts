@@ -1,4 +1,4 @@
-/** Stacks of an earlier time, known by their sources; in a folder of the test. */
+/** Tests the cache of synthesized stacks, which is keyed by their sources, in a temporary folder. */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -40,7 +40,7 @@ test("the stacks lie where a deploy looks for them, and are made anew once sourc
   writeFileSync(app, edited);
   await synthesizeCached(environment, "one");
   expect(readFileSync(app, "utf8")).toBe(text);
-  // Whose sources are not known is never taken for known.
+  // When the sources are unknown, the cached stacks are never reused.
   writeFileSync(app, edited);
   await synthesizeCached(environment, undefined);
   expect(readFileSync(app, "utf8")).toBe(text);

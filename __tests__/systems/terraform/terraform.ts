@@ -6,7 +6,10 @@ import { dirname, join } from "node:path";
 
 export const hasTerraform = spawnSync("terraform", ["version"], { stdio: "ignore" }).status === 0;
 
-/** `describe` where nothing is missing. Jest prints nothing of a file that is skipped as a whole, so the reason is said aloud as well. */
+/**
+ * Like `describe`, but skipped if something is missing. Also prints the reason, because Jest prints nothing for a fully
+ * skipped file.
+ */
 export function describeUnless(missing: string | undefined, title: string, body: () => void): void {
   if (missing === undefined) return describe(title, body);
   process.stderr.write(`skipped: ${title} (${missing})\n`);
@@ -16,7 +19,7 @@ export function describeUnless(missing: string | undefined, title: string, body:
 export interface TerraformResult {
   readonly status: number | null;
   readonly stdout: string;
-  /** What Terraform said, warnings and errors too. */
+  /** Terraform's output, including warnings and errors. */
   readonly output: string;
 }
 
@@ -30,7 +33,7 @@ export class TerraformFolder {
     writeFileSync(path, JSON.stringify(content));
   }
 
-  /** Asynchronous, so a double in this process can answer meanwhile. */
+  /** Runs Terraform asynchronously, so that a double in this process can respond meanwhile. */
   run(...args: string[]): Promise<TerraformResult> {
     return new Promise((resolve) => {
       const child = spawn("terraform", [`-chdir=${this.path}`, ...args, "-no-color"], {
@@ -59,7 +62,7 @@ export class TerraformFolder {
     );
   }
 
-  /** Attributes of the resource whose address begins so. */
+  /** Returns the attributes of the resource whose address starts with `address`. */
   async resource(address: string): Promise<Record<string, unknown>> {
     const { stdout, output } = await this.run("show", "-json");
     const { values } = JSON.parse(stdout) as {
@@ -70,7 +73,7 @@ export class TerraformFolder {
     return found.values;
   }
 
-  /** Forgets what was applied; providers stay installed. */
+  /** Deletes the state. Providers stay installed. */
   discardState(): void {
     for (const file of ["terraform.tfstate", "terraform.tfstate.backup"])
       rmSync(join(this.path, file), { force: true });

@@ -1,4 +1,4 @@
-/** With what Terraform logs in. */
+/** Tests the environment variables with which Terraform authenticates. */
 import { stackVariables } from "../../../scripts/systems/connect";
 import { environment } from "../../jobs/worked-example";
 

@@ -1,10 +1,9 @@
 #!/usr/bin/env node
 /**
- * A double of Docker's program, for tests without an engine: "containers" are
- * processes of this machine that see the host's paths in place of their mounts.
- * It knows the calls that a restore's scripts make, and the images postgres,
- * restic, minio and mc. DOCKER_DOUBLE is the folder with its state; in `calls`
- * it keeps every command line, so a test sees what others on a node would see.
+ * A double of the Docker CLI, for tests without an engine. Its "containers" are local processes whose mount paths are
+ * replaced by host paths. It supports the calls of the restore scripts, and the images postgres, restic, minio and mc.
+ * DOCKER_DOUBLE is its state folder. The file `calls` there records every command line, so a test can check what other
+ * users of a node would see.
  */
 import { spawn, spawnSync } from "node:child_process";
 import {
@@ -78,7 +77,7 @@ function run() {
         done !== text ? done : text.replace(new RegExp(`(^|[= "'])${inside}(?=$|[/ "'])`, "g"), `$1${host}`),
       text,
     );
-  // A script's text names several mounts.
+  // A script can mention several mounts, so each is replaced by its host path.
   const scriptOnHost = (text) =>
     mounts.reduce(
       (done, [host, inside]) => done.replace(new RegExp(`(^|[= "'])${inside}(?=$|[/ "'])`, "gm"), `$1${host}`),
@@ -116,7 +115,7 @@ function run() {
     process.stdout.write(`${config.name}\n`);
     return;
   }
-  // As the image's entrypoint: the folder becomes Postgres' own.
+  // Like the image's entrypoint, makes the user postgres the owner of the folder.
   const user = process.getuid() === 0 ? "postgres" : "";
   if (user) spawnSync("chown", ["-R", user, env.PGDATA, folder(config.name)]);
   for (const end of user ? [env.PGDATA, folder(config.name)] : [])
@@ -201,7 +200,7 @@ switch (command) {
       const config = load(name);
       if (config?.env.PGDATA && alive(name)) {
         process.kill(postmaster(name), "SIGQUIT");
-        // Its end is written into the folder that goes.
+        // Waits for the container first: its exit status is written to the folder that is about to be removed.
         untilEnded(name);
       }
       rmSync(folder(name), { recursive: true, force: true });
