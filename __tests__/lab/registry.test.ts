@@ -62,7 +62,7 @@ const asked = (what: string) =>
 const registry = (sources = lab.sources, variables: Record<string, string> = {}) =>
   new LabRegistry(environment, lab, sources, new Engine([program], { ...process.env, ...variables }));
 
-test("what is pushed is pinned by the registry's digest, and both nodes pull it by that", async () => {
+test("a pushed image is pinned by the registry's digest, and both nodes pull it by that digest", async () => {
   expect(await registry().distribute(() => undefined)).toBe(`${IMAGE_ROLES.length} of ${IMAGE_ROLES.length} pushed`);
   const lock = parseImageLock(JSON.parse(readFileSync(environment.images.lockFile, "utf8")));
   expect(new Set(Object.values(lock).map((image) => image.digest))).toEqual(new Set([digest(1)]));
@@ -71,7 +71,7 @@ test("what is pushed is pinned by the registry's digest, and both nodes pull it 
   expect(asked("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length);
 });
 
-test("what is there already is not pushed again; what the registry lost, or was built anew, is", async () => {
+test("an image is pushed again only if the registry lost it or it was rebuilt", async () => {
   expect(await registry().distribute(() => undefined)).toMatch(/^0 of/);
   kept = false;
   expect(await registry().distribute(() => undefined)).toMatch(new RegExp(`^${IMAGE_ROLES.length} of`));
@@ -89,7 +89,7 @@ test("an image that was not built is named, and the lock file stays as it was", 
   expect(readFileSync(environment.images.lockFile, "utf8")).toBe(before);
 });
 
-test("official images that nobody has are listed, all at once, with the way to bring them", async () => {
+test("missing official images are listed all at once, with how to obtain them", async () => {
   await expect(
     registry({ ...lab.sources, postgres: "postgres:missing", haproxy: "haproxy:missing" }).fetchSources(
       () => undefined,
@@ -97,7 +97,7 @@ test("official images that nobody has are listed, all at once, with the way to b
   ).rejects.toThrow(/^2 .*: postgres:missing, haproxy:missing\n.*docker load/);
 });
 
-test("an environment without a lock file of its own is refused: the committed one would be overwritten", () => {
+test("an environment without its own lock file is refused, because the committed one would be overwritten", () => {
   expect(() => new LabRegistry({ ...base, images: { ...base.images, lockFile: undefined } }, lab)).toThrow(
     /images\.lockFile/,
   );

@@ -31,7 +31,7 @@ describe("steps", () => {
     },
   });
 
-  test("run one after the other, groups at once, and each is timed", async () => {
+  test("run in sequence, groups run concurrently, and each is timed", async () => {
     const order: string[] = [];
     const later = () => new Promise<void>((done) => setTimeout(done, 20));
     const { lines, done } = plain([
@@ -44,7 +44,7 @@ describe("steps", () => {
     expect(lines.at(-1)).toMatch(/^\[ +0 s\] d: 3 things \(0\.0 s\)$/);
   });
 
-  test("an error ends it after what runs beside it has ended, and nothing later begins", async () => {
+  test("stop after an error once the concurrent steps have ended, and no later step begins", async () => {
     const order: string[] = [];
     const fails = async () => {
       throw new Error("broken");
@@ -66,7 +66,7 @@ describe("steps", () => {
 });
 
 describe("a program that fails", () => {
-  test("tells its status and the end of what it said", async () => {
+  test("is reported with its exit status and the end of its output", async () => {
     await expect(run("sh", ["-c", "echo one; echo two >&2; exit 3"])).rejects.toThrow(
       /\(3\):\n( {2}one\n {2}two| {2}two\n {2}one)/,
     );
@@ -74,7 +74,7 @@ describe("a program that fails", () => {
     await expect(run("sh", ["-c", "exit 2"], { accept: [0, 2] })).resolves.toMatchObject({ status: 2 });
   });
 
-  test("that an interrupt must not reach has a process group of its own", async () => {
+  test("has its own process group if an interrupt must not reach it", async () => {
     const leads = async (ownGroup: boolean) => {
       const [pid, group] = (await run("sh", ["-c", "echo $$; ps -o pgid= -p $$"], { ownGroup })).output
         .trim()
@@ -84,7 +84,7 @@ describe("a program that fails", () => {
     expect([await leads(true), await leads(false)]).toEqual([true, false]);
   });
 
-  test("that is not there is named", async () => {
+  test("because it is missing is named in the error", async () => {
     await expect(run("gvfx-no-such-program", [])).rejects.toThrow(/^gvfx-no-such-program .* PATH/);
   });
 });
@@ -92,7 +92,7 @@ describe("a program that fails", () => {
 describe("secrets of the lab", () => {
   const secrets = labSecrets(environment);
 
-  test("every secret that a job cannot do without has a value, and every path that a job reads is there", () => {
+  test("every secret that a job requires has a value, and every path that a job reads exists", () => {
     for (const { field, path, required, readers } of SECRETS.filter((s) => s.readers.length > 0)) {
       expect([path, secrets.has(path)]).toEqual([path, true]);
       if (required && readers.length > 0)
@@ -124,7 +124,7 @@ test("the operator pushes to the registry's port on loopback, and nodes pull by 
 });
 
 describe("the real app", () => {
-  test("takes the place of the doubles that are named, or of all three", () => {
+  test("replaces the named doubles, or all three", () => {
     expect(appSourceOf({})).toBeUndefined();
     expect(appSources(lab, appSourceOf({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }))).toMatchObject({
       backend: "tv-goldviewfx-backend:app-source",
@@ -149,7 +149,7 @@ describe("the real app", () => {
     expect(partsTable(lab, source)).toMatch(/Convex +real .*\/src\/app$/m);
   });
 
-  test("what is said to be real is what was built", () => {
+  test("the parts table lists exactly the parts built from source as real", () => {
     const said = partsTable(lab, appSourceOf({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }));
     expect(said).toMatch(/api, worker +real, .* \/src\/app$/m);
     expect(said).toMatch(/frontend, rl-service +doubles/);
@@ -157,7 +157,7 @@ describe("the real app", () => {
   });
 });
 
-test("another environment is no lab", () => {
+test("any other environment is not a lab", () => {
   expect(() => requireLab(production)).toThrow(/"production"/);
 });
 

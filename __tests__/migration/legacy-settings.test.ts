@@ -44,7 +44,7 @@ describe("the comparison", () => {
     { BINGX_API_KEY: "k", ALERT_TOKEN: "t", WORKER_LEASE_SETTINGS: "lease.json", c2VjcmV0: "=" },
   ])("no difference: %j", (legacy) => expect(compare(legacy)).toEqual([]));
 
-  test("what the jobs really get is no difference", () => {
+  test("the jobs' actual variables produce no difference", () => {
     const values = APP_SERVICES.flatMap((service) => Object.entries(appEnvironment(env, service))).map(
       ([key, source]) => [key, source.from === "secret" ? "a secret" : source.value],
     );

@@ -105,7 +105,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       expect([await count("localhost"), await count("127.0.0.2"), await count()]).toEqual([[1], [0], [undefined]]);
     });
 
-    test("planted: what a restart needs is missing", async () => {
+    test("planted: a missing prerequisite of a restart is reported", async () => {
       await host().start(["worker"]);
       write(profile, "");
       expect(await host("./gone.sh && no-such-program 'a; b'").checkReadiness({})).toEqual([
@@ -115,7 +115,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       ]);
     });
 
-    test("planted: without sight of working directories, a possible stray is reported and readiness fails", async () => {
+    test("planted: when working directories are unreadable, a possible stray is reported and readiness fails", async () => {
       for (const tool of ["lsof", "readlink"]) write(`planted/${tool}`, "#!/bin/sh\nexit 1");
       const stray = startByHand("link", "jobs/worker.ts");
       const { strangers } = (await host().inspect()).writers.worker;
@@ -123,7 +123,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       expect(await host().checkReadiness({})).toEqual([expect.stringContaining("lsof")]);
     });
 
-    test("planted: startup files that end the shell do not pass for a start", async () => {
+    test("planted: startup files that exit the shell do not count as a successful start", async () => {
       for (const file of [".zprofile", profile]) write(file, "exit 0");
       await expect(host().start(["worker"])).rejects.toThrow(/ran no command/);
     });

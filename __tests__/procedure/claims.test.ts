@@ -9,7 +9,7 @@ beforeEach(() => (kv = new MemoryKv()));
 
 const other = () => claimsIn(kv, "ben@desk");
 
-test("a half-done procedure keeps others away after its process has ended; an operator who resumes it gets the claim again", async () => {
+test("a half-done procedure blocks others after its process has ended; an operator who resumes it gets the claim again", async () => {
   const held = await claimsIn(kv).take("data-move", "m1");
   await held.suspend();
   await expect(other().take("give-nomad")).rejects.toThrow(
@@ -21,7 +21,7 @@ test("a half-done procedure keeps others away after its process has ended; an op
   expect(kv.value).toBeUndefined();
 });
 
-test("what ends with its process is waited for while it is at work, and taken for dead once it does not beat", async () => {
+test("a claim that ends with its process blocks others while it has heartbeats, and counts as dead once they stop", async () => {
   await claimsIn(kv).take("backfill");
   let looks = 0;
   const beating = {
@@ -39,7 +39,7 @@ test("what ends with its process is waited for while it is at work, and taken fo
   expect(JSON.parse(kv.value!)).toMatchObject([{ kind: "cutover", by: "ben@desk" }]);
 });
 
-test("work that has no lock of its own is gone on with only once nobody is at it", async () => {
+test("work without its own lock is resumed only once no process is running it", async () => {
   const held = await claimsIn(kv).take("restore", "restore");
   let beat = 0;
   const beating = {
@@ -52,19 +52,19 @@ test("work that has no lock of its own is gone on with only once nobody is at it
   expect(kv.value).toBeUndefined();
 });
 
-test("of two that take it at once one gets it", async () => {
+test("of two concurrent attempts to take a claim, one succeeds", async () => {
   const both = await Promise.allSettled([claimsIn(kv).take("data-move", "m1"), other().take("data-move", "m2")]);
   expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
 });
 
-test("what mends a gate may be done while a cutover stands still", async () => {
+test("commands that fix a gate may run while a cutover is suspended", async () => {
   const held = await claimsIn(kv).take("cutover", "cutover");
   await held.suspend();
   for (const kind of ["backfill", "restart", "restore"] as const) await (await other().take(kind)).release();
   expect(JSON.parse(kv.value!)).toMatchObject([{ kind: "cutover" }]);
 });
 
-test("a data move of the release is known by what it wrote", async () => {
+test("an earlier release's data move is recognized by the lock that it wrote", async () => {
   kv.value = "20260101T120000Z on laptop";
   await expect(other().take("import")).rejects.toThrow(/ laptop, .*2026-01-01 12:00 UTC/);
   // Legacy must own the worker before the move can be undone.
@@ -73,7 +73,7 @@ test("a data move of the release is known by what it wrote", async () => {
   expect(kv.value).toBeUndefined();
 });
 
-test("a cutover that wrote no claim is known by its ledger", async () => {
+test("a cutover that wrote no claim is recognized by its ledger", async () => {
   const claim = { kind: "cutover", id: "cutover", by: "a@b", since: "2026-01-01T12:00:00.000Z", run: "l", beat: null };
   const readImplied = async () => claim as never;
   await expect(claimsIn(kv, "ben@desk", { readImplied }).take("give-nomad")).rejects.toThrow("a@b");
@@ -102,14 +102,14 @@ describe("downtime", () => {
     expect(await stored()).not.toHaveProperty("downtime");
   });
 
-  test("does not wake a resting claim", async () => {
+  test("does not reactivate a suspended claim", async () => {
     const held = await claimsIn(kv).take("cutover", "cutover");
     await held.suspend();
     await held.beginDowntime("stop", Duration.minutes(5));
     expect(await stored()).toMatchObject({ beat: null });
   });
 
-  test("is written by the next beat if Consul was unreachable", async () => {
+  test("is written by the next heartbeat if Consul was unreachable", async () => {
     const clock = install();
     const held = await claimsIn(kv).take("cutover", "cutover");
     jest.spyOn(kv, "read").mockRejectedValueOnce(new Error("no leader"));
@@ -130,7 +130,7 @@ function besideRunning() {
 test.each([
   ["cutover", "half-done"],
   ["deploy", "stale"],
-] as const)("a %s is running while it beats, and %s once its process is killed", async (kind, state) => {
+] as const)("a %s is running while it sends heartbeats, and %s once its process is killed", async (kind, state) => {
   await claimsIn(kv).take(kind);
   expect(await besideRunning().inspect()).toMatchObject([{ kind, state: "running" }]);
   const before = kv.value;
@@ -149,7 +149,7 @@ test("a command that changed nothing leaves the claims as it found them", async 
 
 describe("a deploy", () => {
   test.each(["data-move", "cutover", "roll-back", "restore"] as const)(
-    "runs beside a %s only while it rests",
+    "runs beside a %s only while that is suspended",
     async (kind) => {
       const held = await claimsIn(kv).take(kind);
       await expect(besideRunning().takeForDeploy(["foundation"])).rejects.toThrow(UserError);
@@ -167,7 +167,7 @@ describe("a deploy", () => {
     await expect(other().takeForDeploy(["data-plane"])).rejects.toThrow(UserError);
   });
 
-  test("blocks other procedures, but not the way back to legacy", async () => {
+  test("blocks other procedures, but not the rollback to legacy", async () => {
     await claimsIn(kv).takeForDeploy(["app"]);
     for (const kind of ["restore", "cutover", "data-move", "deploy", "restart", "give-nomad"] as const)
       await expect(besideRunning().take(kind)).rejects.toThrow(UserError);

@@ -24,7 +24,7 @@ const withFile = (name: string, text?: string): Environment => {
 };
 const OTHERS = ["data-plane", "app", "cutover"] as const;
 
-test("without the file it crosses from foundation; with it no stack reads another one's state, and foundation is the same", () => {
+test("without the file the CA comes from foundation's state; with it no stack reads another's state, and foundation is unchanged", () => {
   const before = synthesizeStacks(withFile("none.pem"));
   const after = synthesizeStacks(withFile("one.pem", PEM));
   for (const stack of OTHERS) {
@@ -56,11 +56,11 @@ test.each([
   expect(() => authorityOf(withFile("bad.pem", text))).toThrow(problem(id, { file: join(folder, "bad.pem") }));
 });
 
-test("two, while they are rotated, are both trusted", () => {
+test("both CAs are trusted during a rotation", () => {
   expect(authorityOf(withFile("two.pem", PEM + PEM))).toBe(PEM + PEM);
 });
 
-test("it is written from foundation's output, and then follows it; where it is not in use it is not made", async () => {
+test("the CA file is written from foundation's output and kept up to date, but is not created where it is not used", async () => {
   const deployer = { outputs: async () => ({ "nomad-ca": PEM }) };
   const env = withFile("new.pem");
   expect(await followAuthority(env, deployer)).toBe(false);

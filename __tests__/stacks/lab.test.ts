@@ -47,7 +47,7 @@ const MEMBERS = [
   "registry",
 ];
 
-test("every machine of the design is there, and by itself or by one beside it on the tailnet", () => {
+test("every machine of the design exists, and joins the tailnet itself or through a sidecar", () => {
   const beside = MEMBERS.map((name) => `${name}-tailnet`);
   expect(names(containers)).toEqual([...NODES, ...MEMBERS, ...beside, "control", "entrance"].sort());
   const inNetwork = containers.filter((c) => c.networks_advanced);
@@ -55,18 +55,18 @@ test("every machine of the design is there, and by itself or by one beside it on
   for (const container of inNetwork) expect(container.networks_advanced[0].ipv4_address).toMatch(/^198\.18\.127\.\d+$/);
 });
 
-test("what a restarted engine adds to its words on the network does not replace it under the machines", () => {
+test("IPAM settings that a restarted engine adds do not make Terraform replace the network", () => {
   expect(lab.resource?.docker_network.network).toMatchObject({ lifecycle: { ignore_changes: ["ipam_config"] } });
 });
 
-test("no container is privileged; only the nodes and what joins the tailnet have capabilities", () => {
+test("no container is privileged; only the nodes and the tailnet sidecars have capabilities", () => {
   expect(containers.filter((c) => c.privileged)).toEqual([]);
   const able = containers.filter((c) => c.capabilities);
   expect(names(able)).toEqual([...NODES, ...MEMBERS.map((name) => `${name}-tailnet`)].sort());
   expect(able.filter((c) => c.capabilities!.add.includes("CAP_SYS_ADMIN")).map((c) => c.name)).toHaveLength(3);
 });
 
-test("without a tailnet every machine is in a network that stands for one", () => {
+test("without a tailnet, every machine is in a network that simulates one", () => {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-lab-"));
   const plain = new App({ outdir, stackTraces: false });
   declareStacks(plain, variantOfLab("lab-without-tailnet"), UNPINNED_IMAGES);
@@ -113,7 +113,7 @@ test("foundation comes after the machines, logs in with the lab's key, and pins 
   expect(text).not.toContain('"agent":"true"');
 });
 
-test("of foundation only Vultr is turned off, and split DNS, which headscale has in its own configuration", () => {
+test("foundation omits only Vultr, and split DNS, which headscale has in its own configuration", () => {
   const types = Object.keys(foundation.resource ?? {});
   expect(types.filter((type) => /^(vultr|tailscale)_/.test(type)).sort()).toEqual([
     "tailscale_acl",

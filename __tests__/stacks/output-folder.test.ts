@@ -46,14 +46,14 @@ test("cdktf finds staging's stacks by its manifest, in staging's own folder, and
   expect(app.workingDirectory).toBe(join("..", "cdktf.out.staging", "stacks", "app"));
 });
 
-test("gvfx, which asks nobody else to look, leaves cdktf's manifest alone; a folder that was named takes the stacks itself", () => {
+test("gvfx leaves cdktf's manifest alone, and writes the stacks directly into an explicitly named folder", () => {
   writeInPlace("staging", synth("staging"));
   expect(existsSync("cdktf.out")).toBe(false);
   expect(writeInPlace("staging", synth("staging"), "before")).toBe("before");
   expect(read("before", "stacks", "app", "cdk.tf.json")).toBe("staging");
 });
 
-test("a text that is the same is not written: Terraform may be reading it", () => {
+test("an unchanged file is not rewritten, because Terraform may be reading it", () => {
   writeInPlace("production", synth("one"));
   const file = join("cdktf.out", "stacks", "app", "cdk.tf.json");
   const written = statSync(file, { bigint: true }).mtimeNs;
@@ -63,7 +63,7 @@ test("a text that is the same is not written: Terraform may be reading it", () =
   expect(read(file)).toBe("two");
 });
 
-test("a synth that fails leaves no stack, and what Terraform keeps there stays", () => {
+test("a failed synth leaves no stack, and keeps Terraform's own files", () => {
   const fails = () => {
     throw new Error("[a-rule] is broken");
   };

@@ -58,7 +58,7 @@ test("a reference to another stack outside a provider fails synth, instead of po
   expect(danglingReferences(STACK_IDS.map((id) => [id, JSON.stringify(stacks[id])]))).toEqual([]);
 });
 
-test("no secret, no machine path, no mutable image tag in what is synthesized", () => {
+test("the synthesized output has no secret, machine path or mutable image tag", () => {
   expect(stacks.text).not.toMatch(/-----BEGIN [A-Z ]*PRIVATE KEY|tskey-|hvs\.|AKIA[0-9A-Z]{16}/);
   expect(stacks.text).not.toContain(process.cwd());
   expect(stacks.text).not.toMatch(/"\/(home|Users|work|tmp)\/(?!trader\/)/);
@@ -68,7 +68,7 @@ test("no secret, no machine path, no mutable image tag in what is synthesized", 
   }
 });
 
-test("two syntheses are the same text", () => {
+test("two syntheses produce the same text", () => {
   expect(synthesizeStacks(environment).text).toBe(stacks.text);
 });
 
@@ -98,7 +98,7 @@ test("stateful and singleton jobs cannot be destroyed in production, and can in 
   expect(guarded(synthesizeStacks(parseEnvironment("open", { ...production, protect: false })))).toEqual([]);
 });
 
-test("unpinned images: shown with a digest that no image has, and refused at deploy", () => {
+test("unpinned images get a placeholder digest, and are refused at deploy", () => {
   const jobs = (of: typeof stacks) =>
     (["data-plane", "app"] as const).flatMap((id) => Object.values(of[id].resource?.nomad_job ?? {}));
   for (const job of jobs(stacks)) {
@@ -118,7 +118,7 @@ test("provider addresses are literals", () => {
   }
 });
 
-test("the HCP backend: one workspace a stack, by name", () => {
+test("the HCP backend has one named workspace per stack", () => {
   const hcp = synthesizeStacks(
     parseEnvironment("hcp", {
       ...production,

@@ -32,7 +32,7 @@ afterEach(() => {
 });
 
 test.each([undefined, "", '{"resources":[]}'])(
-  "state %p is lost beside a CA file, and a first deploy without",
+  "state %p counts as lost when a CA file exists, and as a first deploy otherwise",
   (text) => {
     if (text !== undefined) writeFileSync("states/foundation.tfstate", text);
     for (const stack of ["foundation", "app"]) expect(findMissingState(env, stack)).toEqual(problem("state-missing"));

@@ -32,7 +32,7 @@ afterEach(() => consul.close());
 
 const writes = () => consul.requests.filter(({ method }) => method === "PUT");
 
-test("reads, sets by check-and-set, and writes nothing that is so already", async () => {
+test("reads, sets by check-and-set, and skips a write that would change nothing", async () => {
   expect(await kv.read(KEY)).toEqual({ value: "legacy", index: 7 });
   await kv.set(KEY, "nomad");
   expect([value, writes().map(({ path }) => path)]).toEqual(["nomad", [`/v1/kv/${KEY}?cas=7`]]);
@@ -53,7 +53,7 @@ test("planted: a value that another client sets at the same moment is not overwr
   expect(value).toBe("nobody");
 });
 
-test("an answer that is lost after the write is no failure", async () => {
+test("a response lost after the write is not a failure", async () => {
   answers = ({ method, body }) => {
     if (method !== "PUT") return undefined;
     [value, index] = [body, 8];
@@ -63,14 +63,14 @@ test("an answer that is lost after the write is no failure", async () => {
   expect(value).toBe("nomad");
 });
 
-test("a key that is hidden is not taken for an absent one; a refused write says what it needs", async () => {
+test("a hidden key is not mistaken for an absent one; a refused write names the permission it needs", async () => {
   answers = () => ({ status: 404, headers: { "x-consul-results-filtered-by-acls": "true" } });
   await expect(kv.read(KEY)).rejects.toThrow(/gvfx\/traffic.*operator-consul-token/);
   answers = ({ method }) => (method === "PUT" ? { status: 403 } : undefined);
   await expect(kv.set(KEY, "nomad")).rejects.toThrow(/gvfx\/traffic.*operator-consul-token/);
 });
 
-test("a server that is gone or without a leader is passed over", async () => {
+test("a server that is down or has no leader is skipped", async () => {
   const ill = await startDouble(() => ({ status: 500, body: "No cluster leader" }));
   expect(await new ConsulCluster(["http://127.0.0.1:1", ill.url, consul.url], "token").read(KEY)).toEqual({
     value: "legacy",

@@ -29,7 +29,7 @@ beforeAll(async () => {
 });
 afterAll(() => void server.close());
 
-test("an answer is bounded, but for one that is taken piece by piece: it may be large, and take longer than one piece may", async () => {
+test("a response is bounded unless it is streamed, in which case it may be large and outlast the per-chunk timeout", async () => {
   await expect(request(address())).rejects.toThrow(/more than \d+ bytes/);
   let size = 0;
   const onData = (piece: Buffer) => void (size += piece.length);
@@ -42,7 +42,7 @@ test("bytes are sent as they are", async () => {
   expect((await request(address(), { method: "POST", body })).text).toBe("3");
 });
 
-test("a connection that is reset is an error, which tells that the server may have heard it", async () => {
+test("a connection reset is an error that says that the server may have received the request", async () => {
   await expect(request(`${address()}/reset`)).rejects.toMatchObject({ name: "Unreachable", maybeReceived: true });
 });
 

@@ -33,19 +33,19 @@ const api = (addresses: readonly string[], patience = Duration.seconds(5)) =>
 const WELL = [200, '{"well":true}'] as const;
 const NOBODY = "http://127.0.0.1:1";
 
-test("the first server that answers is asked, in the environment's namespace", async () => {
+test("uses the first server that responds, in the environment's namespace", async () => {
   const server = await nomad(WELL);
   expect(await api([NOBODY, server.address]).read("/v1/jobs?prefix=a", "jobs")).toEqual({ well: true });
   expect(server.asked).toEqual(["GET /v1/jobs?prefix=a&namespace=gvfx"]);
 });
 
-test("nobody answers: the address that people know is named", async () => {
+test("when no server responds, the error names the address that operators know", async () => {
   await expect(api([NOBODY, "http://127.0.0.1:2"], Duration.ms(0)).read("/v1/jobs", "jobs")).rejects.toThrow(
     /^127\.0\.0\.1:1:/,
   );
 });
 
-test("nothing is undefined; what is refused is an error that says what was asked for", async () => {
+test("a 404 is undefined; a refusal is an error that names what was requested", async () => {
   expect(await api([(await nomad([404, ""])).address]).read("/v1/job/x", "job x")).toBeUndefined();
   await expect(api([(await nomad([403, ""])).address]).read("/v1/jobs", "Nomad's jobs")).rejects.toThrow(
     /Nomad's jobs.* 403/,
@@ -67,7 +67,7 @@ test.each<[NomadRequest["method"], string, number]>([
   ["PUT", "rpc error: EOF", 2],
   ["POST", "rpc error: EOF", 1],
   ["POST", "No cluster leader", 2],
-])("%s: a server that says '%s' is asked again only where nothing was done", async (method, text, times) => {
+])("%s: a server that says '%s' gets a retry only if the request had no effect", async (method, text, times) => {
   const server = await nomad([500, text], WELL);
   await api([server.address]).send("/v1/x", { method, body: {} });
   expect(server.asked).toHaveLength(times);

@@ -25,12 +25,12 @@ test("a secret that was deleted is written again, as its next version", async ()
   expect(written()).toEqual({ options: { cas: 3 }, data: { API_TOKEN: "new" } });
 });
 
-test("nothing at a path is no secret", async () => {
+test("an empty path has no secret", async () => {
   answer = { status: 404, body: { errors: [] } };
   expect(await client().readSecret("gvfx", "app/worker")).toBeUndefined();
 });
 
-test("numbers are read, and what else is beside them stays as it is", async () => {
+test("numbers are read, and other non-string values are preserved", async () => {
   const data = { TELEGRAM_API_ID: 12345678, nested: { of: ["others"] }, on: true, API_TOKEN: "a" };
   answer = { status: 200, body: { data: { data, metadata: { ...metadata, version: 1 } } } };
   const before = await client().readSecret("gvfx", "app/trading");

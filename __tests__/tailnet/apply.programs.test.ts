@@ -65,7 +65,7 @@ describeUnless(skipped, "applied by the real provider to a double of Tailscale's
   afterEach(() => api.stop());
   afterAll(() => folder.remove());
 
-  test("one apply does it all, and the next plan is empty", async () => {
+  test("one apply creates everything, and the next plan is empty", async () => {
     await start(LIVE);
     const output = await apply();
     expect(output).not.toContain("tskey-auth-double");
@@ -114,7 +114,7 @@ describeUnless(skipped, "applied by the real provider to a double of Tailscale's
     );
   });
 
-  test("a change to the witness's machine in place leaves its address, and what names it, alone", async () => {
+  test("an in-place change to the witness's machine leaves its address, and the references to it, unchanged", async () => {
     await start(LIVE);
     await apply();
     folder.write("cdk.tf.json", synthesize(PRODUCTION, { baseUrl, label: "second" }));
@@ -197,7 +197,7 @@ describeUnless(skipped, "applied by the real provider to a double of Tailscale's
     });
   });
 
-  test("a former witness of the same name is not taken for the new one", async () => {
+  test("a former witness of the same name is not mistaken for the new one", async () => {
     await start(LIVE);
     api.onKey = () => undefined;
     api.devices.push(device("witness", ["100.64.0.77"]));

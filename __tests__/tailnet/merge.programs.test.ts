@@ -187,7 +187,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
     for (const section of others) expect(merged[section]).toEqual(OPERATORS_OWN[section]);
   });
 
-  test("others' grants, tests, groups and tag owners stay, those that begin like ours too", () => {
+  test("others' grants, tests, groups and tag owners stay, even those with the same prefix as ours", () => {
     const { grants, tests, groups, tagOwners } = policy("once");
     expect(grants.slice(0, 4)).toEqual([0, 1, 3, 4].map((i) => OPERATORS_OWN.grants[i]));
     expect(tests.slice(0, 2)).toEqual([0, 2].map((i) => OPERATORS_OWN.tests[i]));
@@ -195,7 +195,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
     expect(tagOwners).toMatchObject({ "tag:nas": ["autogroup:admin"], "tag:gvfx-other": ["autogroup:admin"] });
   });
 
-  test("ours are there once, and replace what stood under our tags", () => {
+  test("our entries appear once, and replace the previous ones for our tags", () => {
     const ours = renderedPolicy(tailnetPolicy(PRODUCTION));
     const { grants, tests, groups, tagOwners } = policy("once");
     expect(grants.slice(4)).toEqual(ours.grants);
@@ -204,7 +204,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
     expect(tagOwners).toMatchObject(ours.tagOwners);
   });
 
-  test("the witness is approved as an exit node beside others', where it is one", () => {
+  test("the witness is approved beside others' exit nodes when it is an exit node", () => {
     const nodes = (name: string) => (policy(name).autoApprovers as { exitNode: string[] } | undefined)?.exitNode;
     expect([nodes("leaving"), nodes("leaving_first")]).toEqual([["tag:nas", "tag:gvfx-witness"], ["tag:gvfx-witness"]]);
     expect(outputs.leaving_twice).toBe(outputs.leaving);
@@ -220,7 +220,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
     expect(outputs.twice).toBe(outputs.once);
   });
 
-  test("what an earlier version granted to our tags is gone after the next one", () => {
+  test("an earlier version's grants to our tags are removed by the next version", () => {
     expect(policy("older").grants).toContainEqual({
       src: ["tag:gvfx-app"],
       dst: ["tag:gvfx-db"],
@@ -267,7 +267,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
   );
 
   test.each(Object.keys(HARMLESS).map((name, i) => [name, i] as const))(
-    "a rule that does not is let be: %s",
+    "a rule that does not open our nodes is left alone: %s",
     (_name, i) => {
       expect(outputs[`harmless${i}_wide`]).toEqual([]);
     },

@@ -170,7 +170,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the opera
     expect(candidatePolicy(retired, policy("once"))).toEqual(policy("retired"));
   });
 
-  test("rules that know a node by its user are named until it is tagged", () => {
+  test("rules that match a node by its user are reported until the node is tagged", () => {
     expect(results.once.lapsing.map((text) => JSON.parse(text) as unknown)).toEqual([
       ...EXISTING.Grants.slice(0, 2),
       ...EXISTING.ssh,

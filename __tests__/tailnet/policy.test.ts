@@ -111,7 +111,7 @@ describe("who reaches what", () => {
   });
 });
 
-describe("what Tailscale is asked to check", () => {
+describe("the policy tests that Tailscale runs", () => {
   const refused = (src: string): string[] =>
     POLICY.tests.filter((test) => test.src === src && test.proto === "tcp").flatMap((test) => test.deny ?? []);
   test.each([
@@ -147,7 +147,7 @@ describe("what Tailscale is asked to check", () => {
     ],
   ])("%s is refused", (_who, src, targets) => expect(refused(src)).toEqual(expect.arrayContaining(targets)));
 
-  test("each entry is one that Tailscale takes, about the platform's tags or about others', not both", () => {
+  test("each entry is valid for Tailscale, and covers either the platform's tags or others', not both", () => {
     for (const { src, proto, accept = [], deny = [] } of POLICY.tests) {
       expect(src).toMatch(/^(tag|group):[a-z-]+$/);
       expect(["tcp", "udp"]).toContain(proto);
@@ -158,7 +158,7 @@ describe("what Tailscale is asked to check", () => {
     }
   });
 
-  test("with autogroup:member, which Tailscale's tests do not know, a member who does not operate is asked for", () => {
+  test("with autogroup:member, which Tailscale's tests do not support, a member who is not an operator is tested instead", () => {
     const policy = tailnetPolicy(
       productionWith({
         userGroup: "autogroup:member",

@@ -61,7 +61,7 @@ test("nodes are looked up at plan: waiting for the policy would take their tags 
   for (const device of Object.values(data.tailscale_devices)) expect(device).not.toHaveProperty("depends_on");
 });
 
-test("names of the Consul domain are asked of both nodes", () => {
+test("names in the Consul domain are resolved by both nodes", () => {
   expect(only(resource, "tailscale_dns_split_nameservers")).toMatchObject({
     domain: "consul",
     nameservers: ["100.64.0.11", "100.64.0.12"],
@@ -71,7 +71,7 @@ test("names of the Consul domain are asked of both nodes", () => {
   });
 });
 
-test("with headscale, what it has no API for or judges otherwise is left out, and nodes are known by their short names", () => {
+test("with headscale, features that it lacks or treats differently are omitted, and nodes use their short names", () => {
   const own = synthesize(productionWith({ name: "-", controlServer: "https://headscale.example.com" }));
   expect(own.resource.tailscale_dns_split_nameservers).toBeUndefined();
   expect((own.locals.tailnet_ours as { tests: unknown[] }).tests).toEqual([]);
@@ -81,7 +81,7 @@ test("with headscale, what it has no API for or judges otherwise is left out, an
   ]);
 });
 
-test("the witness joins once, with a key of its two tags that ends soon and is never made again", () => {
+test("the witness joins once, with a short-lived key for its two tags that is never regenerated", () => {
   expect(only(resource, "tailscale_tailnet_key")).toEqual({
     depends_on: [POLICY_ADDRESS],
     description: "production witness",
@@ -94,7 +94,7 @@ test("the witness joins once, with a key of its two tags that ends soon and is n
   });
 });
 
-test("the witness is waited for after its machine, and its address is taken anew with the machine only", () => {
+test("the wait for the witness follows its machine, and its address is read again only when the machine is replaced", () => {
   const witness = Object.entries(data.tailscale_device).find(([id]) => id.startsWith("witness_"))![1];
   expect(witness).toMatchObject({ hostname: "witness", wait_for: "15m", depends_on: ["terraform_data.machine"] });
   const [id, address] = Object.entries(resource.terraform_data).find(([name]) => name.startsWith("witness_address"))!;
@@ -113,7 +113,7 @@ test("a policy that contradicts itself fails synth", () => {
   );
 });
 
-test("synth, validations included, runs no program: Terraform need not be there", () => {
+test("synth, validations included, runs no program, so Terraform need not be installed", () => {
   const path = process.env.PATH;
   process.env.PATH = "/nonexistent";
   try {
@@ -123,7 +123,7 @@ test("synth, validations included, runs no program: Terraform need not be there"
   }
 });
 
-test("synth is deterministic and knows no machine", () => {
+test("synth is deterministic and contains no machine path", () => {
   expect(JSON.stringify(synthesize(PRODUCTION))).toBe(JSON.stringify(synthesize(PRODUCTION)));
   expect(JSON.stringify({ resource, data, locals })).not.toContain(process.cwd());
 });

@@ -4,7 +4,7 @@ import { refusal } from "./typing";
 
 const whyNot = (commands: readonly Omit<WrittenCommand, "place">[]) => commands.map(refusal);
 
-test("every command that a text names is taken by its command line", () => {
+test("every command that a text mentions is accepted by its CLI", () => {
   const commands = everyCommand();
   expect(commands.length).toBeGreaterThan(500);
   const refused = commands.flatMap((command) => {

@@ -52,7 +52,7 @@ const nomadTakes = (): void => {
   consul.says("active", "nomads");
 };
 
-test("from nobody's lease to Nomad: changed by check-and-set, waited for, timed", async () => {
+test("from a free lease to Nomad: sets the owner by check-and-set, waits for the lease, and reports the time", async () => {
   const index = consul.keys.get(OWNER)!.modified;
   const { result, said } = await give("nomad", { 4: nomadTakes });
   expect(result).toMatchObject({ outcome: "given", changed: true, from: "legacy", tookMs: 1_000 });
@@ -63,7 +63,7 @@ test("from nobody's lease to Nomad: changed by check-and-set, waited for, timed"
   expect(said).toContain(`${OWNER}: legacy -> nomad`);
 });
 
-test("from Nomad to legacy: known when the old side gave it back", async () => {
+test("from Nomad to legacy: reports when the old side released the lease", async () => {
   consul.put(OWNER, "nomad");
   nomadTakes();
   const { result } = await give("legacy", {
@@ -96,7 +96,7 @@ test("the timeout and the reported time start at the change, however long the le
   expect(result).toMatchObject({ outcome: "given", tookMs: 250 });
 });
 
-test("the old holder is not taken for the new one", async () => {
+test("the old holder is not mistaken for the new one", async () => {
   consul.put(OWNER, "nomad");
   nomadTakes();
   const { result } = await give("legacy");
@@ -109,14 +109,14 @@ test("the old holder is not taken for the new one", async () => {
   });
 });
 
-test("already so: nothing is written", async () => {
+test("nothing is written when the owner is already right", async () => {
   consul.put(OWNER, "nomad");
   nomadTakes();
   expect((await give("nomad")).result.outcome).toBe("already");
   expect(writes()).toEqual([]);
 });
 
-test("repeated after an interruption, it waits for what the first began", async () => {
+test("when repeated after an interrupt, it waits for the handover in progress", async () => {
   const stop = new AbortController();
   const first = await give("nomad", { 1: () => stop.abort() }, { signal: stop.signal });
   expect(first.result).toMatchObject({ outcome: "interrupted", changed: true });
@@ -125,13 +125,13 @@ test("repeated after an interruption, it waits for what the first began", async 
   expect(writes()).toHaveLength(1);
 });
 
-test("interrupted before it began, nothing is changed", async () => {
+test("an interrupt before the start changes nothing", async () => {
   const { result } = await give("nomad", {}, { signal: AbortSignal.abort() });
   expect(result).toMatchObject({ outcome: "interrupted", changed: false });
   expect(owner()).toBe("legacy");
 });
 
-test("given there and back before the holder noticed: it kept what it had, and that is well", async () => {
+test("succeeds when the owner changed and changed back before the holder noticed, so it kept the lease", async () => {
   consul.put(OWNER, "nomad");
   nomadTakes();
   consul.put(OWNER, "legacy");
@@ -139,7 +139,7 @@ test("given there and back before the holder noticed: it kept what it had, and t
   expect(result).toMatchObject({ outcome: "given", changed: true, releasedAfterMs: undefined });
 });
 
-test("another hand changes it at the same moment: never overwritten", async () => {
+test("a concurrent change by another client is never overwritten", async () => {
   consul.onRequest = ({ path }) => {
     if (path.includes("?cas=") && owner() === "legacy") consul.put(OWNER, "nobody");
   };
@@ -148,7 +148,7 @@ test("another hand changes it at the same moment: never overwritten", async () =
   expect(owner()).toBe("nobody");
 });
 
-test("another hand takes it back while this waits", async () => {
+test("detects that another client reverted the owner during the wait", async () => {
   const { result } = await give("nomad", { 2: () => consul.put(OWNER, "nobody") });
   expect(result).toEqual({ outcome: "taken-back", from: "legacy", found: "nobody" });
 });
@@ -171,7 +171,7 @@ test("a Consul that elects a leader meanwhile is waited for", async () => {
   expect(result).toMatchObject({ outcome: "given", tookMs: 1_000 });
 });
 
-test("a Consul that stays away is told at the end, with the owner as it is known", async () => {
+test("a Consul that stays unreachable is reported at the end, with the last known owner", async () => {
   const { result } = await give("nomad", { 1: () => void (consul.failure = 500) });
   expect(result).toMatchObject({
     outcome: "not-taken",
@@ -181,7 +181,7 @@ test("a Consul that stays away is told at the end, with the owner as it is known
   });
 });
 
-test("an answer that was lost after the change was made: the key says that it was", async () => {
+test("when the response to the change is lost, the key shows that the change was made", async () => {
   const { sources } = leaseAccess(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
@@ -209,7 +209,7 @@ test("an answer that was lost after the change was made: the key says that it wa
   await expect(giveWorker(before, "legacy", { commands, legacyWorkerStopped: false })).rejects.toThrow("no answer");
 });
 
-test("a server that has no leader is passed over, also for the change", async () => {
+test("a server without a leader is skipped, also for the change", async () => {
   const cutOff = await new ConsulDouble().start();
   cutOff.failure = 500;
   const sources = new LeaseConsul([cutOff.url, consul.url], TOKEN, kvPaths("gvfx"));
@@ -234,13 +234,13 @@ describe("the command", () => {
     of.says("active", "nomads");
   };
 
-  test("exits 0 when given and when it was so already", async () => {
+  test("exits 0 when the owner changed, and when it was already right", async () => {
     onceOwner("nomad", takes);
     expect(await operator.reads("to nomad", "nomad", "--legacy-worker-stopped")).toBe(0);
     expect(await operator.reads("it has it already", "nomad")).toBe(0);
   });
 
-  test("to legacy: says when Nomad's worker gave it back, and that a worker outside of the lease is started by hand", async () => {
+  test("to legacy: says when Nomad's worker released the lease, and that an unleased worker must be started manually", async () => {
     operator.consul.put(OWNER, "nomad");
     takes(operator.consul);
     let looks = 0;
@@ -252,7 +252,7 @@ describe("the command", () => {
     expect(await operator.reads("", "legacy")).toBe(0);
   });
 
-  test("repeated, it waits for what the first began", async () => {
+  test("when repeated, waits for the handover in progress", async () => {
     operator.consul.put(OWNER, "nomad");
     let looks = 0;
     onceOwner("nomad", (of) => void (++looks === 3 && takes(of)));
@@ -289,14 +289,14 @@ describe("the command", () => {
     });
   });
 
-  test("a Consul that stays away is told at the end", async () => {
+  test("a Consul that stays unreachable is reported at the end", async () => {
     const { consul: of } = operator;
     of.onRequest = ({ path }) => (of.failure = path.includes("txn") && operator.owner === "nomad" ? 500 : undefined);
     const args = ["nomad", "--legacy-worker-stopped", "--timeout", "1ms"];
     expect(await operator.reads("Consul stays away", ...args)).toBe(1);
   });
 
-  test("exits 2 when Consul cannot be asked, and has changed nothing", async () => {
+  test("exits 2 when Consul is unreachable, and changes nothing", async () => {
     operator.consul.failure = 500;
     expect((await operator.gives("nomad")).code).toBe(2);
     expect(operator.owner).toBe("legacy");

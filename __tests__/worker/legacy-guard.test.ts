@@ -128,11 +128,11 @@ test.each<[string, () => void]>([
   expect([legacyRuns, nomadRuns()]).toEqual([false, true]);
 });
 
-test("stated, it is given", async () => {
+test("the worker is given when the operator states that legacy's is stopped", async () => {
   expect((await give("nomad", true)).result).toMatchObject({ outcome: "given", changed: true, from: "legacy" });
 });
 
-test("a give that was interrupted after the change is repeated without the statement: it was made the first time", async () => {
+test("a give that was interrupted after the change can be repeated without the operator's statement", async () => {
   const stop = new AbortController();
   consul.onRequest = ({ path }) => void (path.includes("?cas=") && stop.abort());
   expect((await give("nomad", true, giveAsItIs, stop.signal)).result).toMatchObject({
@@ -142,20 +142,20 @@ test("a give that was interrupted after the change is repeated without the state
   expect((await give("nomad", false)).result).toMatchObject({ outcome: "given", changed: false });
 });
 
-test("to legacy nothing is to be stated: Nomad's worker is always under the lease", async () => {
+test("giving to legacy needs no statement, because Nomad's worker always uses the lease", async () => {
   consul.put(OWNER, "nomad");
   consul.take("nomads", "nomad on server-1 (allocation 0f0e0d0c)");
   consul.says("active", "nomads");
   expect((await give("legacy", false)).result).toMatchObject({ outcome: "not-taken", changed: true });
 });
 
-test("the lab's commands look into its own machine", () => {
+test("the lab's suggested commands inspect the lab's own legacy machine", () => {
   expect(leaseCommands(loadEnvironment("lab")).seeLegacy).toMatch(
     /^npm run gvfx -- lab exec legacy -- sh -c 'ps -ww -o pid,args -p "\$\(cat \/home\/trader\/tv-goldviewfx\/\.pids\/backend-jobs\.pid\)" 2>\/dev\/null; /,
   );
 });
 
-test("the command refuses with what, why and both ways to mend it, for people and as JSON", async () => {
+test("the command refuses with the problem, the reason and both fixes, as text and as JSON", async () => {
   const operator = await new Operator().start();
   expect(await operator.reads("nothing shows whether a legacy worker runs", "nomad")).toBe(1);
   expect(JSON.parse((await operator.gives("nomad", "--json")).said)).toMatchObject({

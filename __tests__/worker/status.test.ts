@@ -58,7 +58,7 @@ async function reads(scene: string, variables?: Readonly<Record<string, string>>
   return status;
 }
 
-test("Nomad owns it and its worker holds the lease: well, with who, where and since when", async () => {
+test("is healthy when Nomad is the owner and its worker holds the lease, and shows who, where and since when", async () => {
   given("nomad");
   consul.take(SESSION, `nomad on server-1 (allocation ${ALLOCATION})`);
   consul.says("active", SESSION);
@@ -80,7 +80,7 @@ test("as JSON, for programs", async () => {
   });
 });
 
-describe("well too:", () => {
+describe("also healthy:", () => {
   test.each<[string, () => void]>([
     ["legacy holds it under its own wrapper, although its host is not asked", () => consul.take(SESSION)],
     [
@@ -122,7 +122,7 @@ describe("well too:", () => {
   });
 });
 
-describe("not well, with what helps:", () => {
+describe("unhealthy, with a fix:", () => {
   test.each<[string, string, () => void]>([
     ["legacy owns it and none runs", "nobody", () => undefined],
     [
@@ -212,7 +212,7 @@ describe("not well, with what helps:", () => {
   });
 });
 
-test("a hand-over between the two reads is looked at again", async () => {
+test("the state is read again after a handover between the two reads", async () => {
   given("nomad");
   consul.take(SESSION);
   consul.says("active", "other");
@@ -227,7 +227,7 @@ test("a hand-over between the two reads is looked at again", async () => {
   expect(JSON.parse(said)).toMatchObject({ holder: { session: "other" } });
 });
 
-describe("could not ask: exit 2, with what, why and how to mend it", () => {
+describe("a failed query exits 2 with the problem, the reason and a fix", () => {
   test.each<[string, () => Readonly<Record<string, string>>]>([
     ["no token", () => ({ CONSUL_HTTP_ADDR: consul.url })],
     ["a token that Consul does not know", () => ({ CONSUL_HTTP_ADDR: consul.url, CONSUL_HTTP_TOKEN: "another" })],
@@ -237,7 +237,7 @@ describe("could not ask: exit 2, with what, why and how to mend it", () => {
     expect(await reads(scene, variables())).toBe(2);
   });
 
-  test("a token that may not read the keys is not taken for keys that are not there", async () => {
+  test("a token that may not read the keys is not mistaken for missing keys", async () => {
     consul.mayReadKeys = false;
     expect(await reads("a token that may not read the keys")).toBe(2);
   });

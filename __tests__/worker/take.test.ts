@@ -34,7 +34,7 @@ function take(script: Readonly<Record<number, () => void>> = {}, options: Partia
   });
 }
 
-test("the owner becomes nobody, and it returns once the lease was given back", async () => {
+test("sets the owner to nobody, and returns once the lease is released", async () => {
   consul.take("nomads", "nomad");
   expect(await take({ 4: () => consul.release() })).toEqual({
     outcome: "taken",
@@ -45,14 +45,14 @@ test("the owner becomes nobody, and it returns once the lease was given back", a
   expect(owner()).toBe("nobody");
 });
 
-test("again changes nothing", async () => {
+test("repeating it changes nothing", async () => {
   await take();
   const index = consul.keys.get(OWNER)!.modified;
   expect(await take()).toEqual({ outcome: "taken", changed: false, from: "nobody", tookMs: 0 });
   expect(consul.keys.get(OWNER)!.modified).toBe(index);
 });
 
-test("planted: a lease that is not given back is no worker that is gone", async () => {
+test("planted: a lease that is never released is reported as still held", async () => {
   consul.take("nomads", "nomad");
   expect(await take()).toEqual({
     outcome: "still-held",
@@ -63,7 +63,7 @@ test("planted: a lease that is not given back is no worker that is gone", async 
   });
 });
 
-test("planted: an owner that another client sets at the same moment does not stay; one set afterwards is named", async () => {
+test("planted: an owner that another client sets concurrently is overwritten; one set afterwards is reported", async () => {
   let first = true;
   const raced = {
     ...sources,
@@ -84,7 +84,7 @@ test("planted: an owner that another client sets at the same moment does not sta
   expect(await take({ 2: () => consul.put(OWNER, "legacy") })).toEqual({ outcome: "set-again", found: "legacy" });
 });
 
-test("no key; an interruption", async () => {
+test("reports a missing key, and an interrupt", async () => {
   expect(await take({}, { signal: AbortSignal.abort() })).toEqual({ outcome: "interrupted", changed: false });
   expect(owner()).toBe("nomad");
   consul.keys.delete(OWNER);

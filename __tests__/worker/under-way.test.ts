@@ -45,13 +45,13 @@ test("a running legacy worker keeps Nomad from being given the worker, even if t
 });
 
 describe("a data move", () => {
-  test("keeps Nomad's worker back, from any machine, also when the move's process is gone", async () => {
+  test("blocks giving the worker to Nomad from any machine, even after the move's process has ended", async () => {
     operator.consul.put(LOCK, `${MOVE} on laptop`);
     expect(await operator.reads("a data move has not ended", ...TO_NOMAD)).toBe(1);
     expect(operator.owner).toBe("legacy");
   });
 
-  test("that is over does not", async () => {
+  test("that has ended blocks nothing", async () => {
     const held = await openClaims(connection()).take("data-move", MOVE);
     await operator.gives(...TO_NOMAD);
     expect(operator.owner).toBe("legacy");
@@ -60,7 +60,7 @@ describe("a data move", () => {
     expect([operator.owner, operator.consul.keys.has(LOCK)]).toEqual(["nomad", false]);
   });
 
-  test("may be undone only once legacy has the worker, and that is given", async () => {
+  test("allows giving the worker to legacy, which its undo requires", async () => {
     operator.consul.put(OWNER, "nomad");
     operator.consul.put(LOCK, `${MOVE} on laptop`);
     await operator.gives("legacy", "--timeout", "1ms");
@@ -79,7 +79,7 @@ describe("a cutover", () => {
     expect(operator.owner).toBe(owner);
   });
 
-  test("does so on its way back too, and no longer once that is finished", async () => {
+  test("also blocks it during a rollback, until that has finished", async () => {
     await record(plan("forward"), { kind: "finished" }, plan("roll-back"), { kind: "began", step: "take-worker" });
     await operator.reads("a roll-back has not ended", ...TO_NOMAD);
     await record({ kind: "finished" });
@@ -87,13 +87,13 @@ describe("a cutover", () => {
     expect(operator.owner).toBe("nomad");
   });
 
-  test("that has only looked keeps nobody from it", async () => {
+  test("that has only run its checks blocks nothing", async () => {
     await record(plan("forward"), { kind: "began", step: "preflight" });
     await operator.gives(...TO_NOMAD);
     expect(operator.owner).toBe("nomad");
   });
 
-  test("that could not be seen keeps nobody from giving the worker, and that is said", async () => {
+  test("that cannot be read does not block giving the worker, and a warning says so", async () => {
     await record(plan("forward"));
     delete operator.variables.NOMAD_TOKEN;
     await operator.reads("a cutover would not be seen", ...TO_NOMAD);

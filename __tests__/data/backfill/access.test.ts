@@ -11,7 +11,7 @@ import { environment as production } from "../../jobs/worked-example";
 
 const lab = loadEnvironment("lab");
 
-test("Nomad's api is behind the gateway of either node, legacy's on its host; the lab's are on loopback", () => {
+test("Nomad's API is reached through either node's gateway, legacy's on its host, and the lab's on loopback", () => {
   expect(apiAddresses(connect(production), "nomad")).toEqual(["http://100.64.0.11:8787", "http://100.64.0.12:8787"]);
   expect(apiAddresses(connect(production), "legacy")).toEqual(["http://100.64.0.31:8787"]);
   expect(apiAddresses(connect(lab), "nomad")).toEqual(["http://127.0.0.1:18787", "http://127.0.0.1:28787"]);
@@ -23,13 +23,13 @@ test("Nomad's api is behind the gateway of either node, legacy's on its host; th
   expect(() => apiAddresses(connect(hidden), "legacy")).toThrow(/ 8787 .* legacy.*lab\.published/);
 });
 
-test("without a token Nomad's api is not asked, and where the token is, is said", async () => {
+test("without a token, Nomad's API is not called, and the error says where to find the token", async () => {
   const { api } = backfillAccess(connect(production, {}), "nomad");
   await expect(api()).rejects.toThrow(MissingCredential);
   await expect(api()).rejects.toThrow(/API_TOKEN="\$\(vault kv get -mount=gvfx -field=API_TOKEN app\/api-token\)"/);
 });
 
-test("an api that does not answer is told with every address that was tried", async () => {
+test("an unreachable API is reported with every address that was tried", async () => {
   const server = createServer((_, response) => response.writeHead(503).end());
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   const { port } = server.address() as AddressInfo;
@@ -63,7 +63,7 @@ test("the health check and the backfill name their side, so that a gateway does 
   expect(requests).toEqual(["GET /health nomad", "POST /ingestion/bingx/backfill nomad"]);
 });
 
-test("how long a run may be is what the app is told, or its own default", () => {
+test("the run timeout is the app's configured value, or the app's default", () => {
   expect(runTimeout(production)).toEqual(Duration.minutes(30));
   expect(
     runTimeout({ ...production, tuning: { ...production.tuning, api: { INGESTION_RUN_TIMEOUT_MIN: "45" } } }),

@@ -101,7 +101,7 @@ test.each(DEFECTS)("%s", (_, plant, verdict, interval, found) => {
   expect(cell.series.find((one) => one.interval === interval)).toEqual(found && expect.objectContaining(found));
 });
 
-test("a failure beside something unknown is a failure, and both are told", () => {
+test("a failure together with an inconclusive result is a failure, and both are reported", () => {
   const cell = assessCandles(
     "BTC-USDT",
     new Map<string, Reading>([
@@ -118,7 +118,7 @@ test("a failure beside something unknown is a failure, and both are told", () =>
   });
 });
 
-test("of an interval as long as the window, two candles are looked at", () => {
+test("an interval as long as the window is checked over two candles", () => {
   const month = windowOf("candles", settings, NOW, "1M");
   expect(NOW - month.from).toBeGreaterThan(60 * 24 * 3_600_000);
   const cell = assessCandles(
@@ -132,7 +132,7 @@ test("of an interval as long as the window, two candles are looked at", () => {
   expect(assessCandles("BTC-USDT", new Map<string, Reading>([["1M", []]]), settings, NOW).verdict).toBe("fail");
 });
 
-test("a feed without a past is judged by its longest silence", () => {
+test("a feed without history is judged by its longest silence", () => {
   expect(assessTimes("BTC-USDT", "ticker", every(5_000, "ticker"), settings, NOW)).toMatchObject({
     verdict: "pass",
     table: "bingx_tickers",
@@ -174,7 +174,7 @@ test("funding is judged over the history, in steps of eight hours", () => {
   });
 });
 
-test("no success without a look", () => {
+test("the overall verdict is the worst one, and is inconclusive when nothing was checked", () => {
   expect(worstVerdict([])).toBe("inconclusive");
   expect(worstVerdict(["pass", "inconclusive", "fail"])).toBe("fail");
   expect(worstVerdict(["pass", "inconclusive"])).toBe("inconclusive");

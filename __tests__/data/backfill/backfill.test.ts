@@ -101,7 +101,7 @@ const journalText = (): string =>
     "utf8",
   );
 
-test("brings every pair's candles in one bounded call each, and stops when the window is full", async () => {
+test("fetches every pair's candles in one bounded call each, and stops when the window is full", async () => {
   const results = await run();
   expect(results).toEqual([
     expect.objectContaining({ pair: "BTC-USDT", outcome: "covered", calls: 1 }),
@@ -113,7 +113,7 @@ test("brings every pair's candles in one bounded call each, and stops when the w
 });
 
 test.each(["cut", "gateway-timeout"] as const)(
-  "an answer that is lost (%s) is followed in the app's records, and the call is not made again",
+  "a lost response (%s) is looked up in the app's records, and the call is not repeated",
   async (network) => {
     platform.network.push(network);
     const [btc] = await run();
@@ -124,7 +124,7 @@ test.each(["cut", "gateway-timeout"] as const)(
   },
 );
 
-test("a call that never arrived is told so, the other pairs go on, and the next run makes it", async () => {
+test("a call that never arrived is reported, the other pairs continue, and the next run repeats it", async () => {
   platform.network.push("swallowed");
   expect(await run()).toEqual([
     expect.objectContaining({ pair: "BTC-USDT", outcome: "failed", calls: 1, rows: 0 }),
@@ -138,7 +138,7 @@ test("a call that never arrived is told so, the other pairs go on, and the next 
   expect(platform.calls.map(({ pairs }) => pairs[0])).toEqual(["ETH-USDT", "BTC-USDT"]);
 });
 
-test("killed while it waits for an answer, the next run finds what became of the call before it makes another", async () => {
+test("after a kill during a call, the next run looks up that call's outcome before it makes another", async () => {
   const stop = new AbortController();
   const data = convexMarketData(convexCalls(platform.convex, undefined, Duration.ms(1)));
   const running = run({ signal: stop.signal });
@@ -156,7 +156,7 @@ test("killed while it waits for an answer, the next run finds what became of the
   expect(outcomes[0]).toBe("BTC-USDT succeeded");
 });
 
-test("while the app ingests by itself it waits, and calls when the lock is free", async () => {
+test("waits while the app runs its own ingestion, and calls when the lock is free", async () => {
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
@@ -235,7 +235,7 @@ describe("beside a worker that holds the lock most of the time", () => {
   });
 });
 
-test("a lock that is never free ends with what to look at", async () => {
+test("a lock that is never released ends the run with a hint on what to check", async () => {
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
@@ -248,7 +248,7 @@ test("a lock that is never free ends with what to look at", async () => {
   expect(platform.calls).toEqual([]);
 });
 
-test("a failure in the app is told with its reason, and not made again by itself", async () => {
+test("a failure in the app is reported with its reason, and is not retried automatically", async () => {
   const away = platform.store.call.bind(platform.store);
   jest.spyOn(platform.store, "call").mockImplementation(async (path, args) => {
     if (path === "bingx_candles:upsertBatch") throw new Error("Convex is full");
@@ -260,7 +260,7 @@ test("a failure in the app is told with its reason, and not made again by itself
   expect(platform.calls).toHaveLength(1);
 });
 
-test("an api that works on another Convex is found out by the first call", async () => {
+test("an API that uses a different Convex is detected by the first call", async () => {
   const elsewhere = await startPlatform({ otherStore: new MemoryStore() });
   try {
     await expect(run({ on: elsewhere })).rejects.toThrow(OtherDatabase);
@@ -270,13 +270,13 @@ test("an api that works on another Convex is found out by the first call", async
   }
 });
 
-test("a wrong token ends it at once, and leaves no call whose fate would be asked for", async () => {
+test("a wrong token ends the run at once, and leaves no pending call", async () => {
   await expect(run({ token: "wrong" })).rejects.toThrow(problem("backfill-refused", { status: 401 }));
   await run();
   expect(said).toEqual([expect.stringMatching(/\.jsonl: 0 of 2 /)]);
 });
 
-test("an api that is not there was asked nothing", async () => {
+test("a call to an unreachable API counts as not sent", async () => {
   const gone = await startPlatform();
   await gone.close();
   await expect(run({ on: { ...platform, api: gone.api } })).rejects.toThrow(
@@ -284,14 +284,14 @@ test("an api that is not there was asked nothing", async () => {
   );
 });
 
-test("a pair that the app does not take is refused for itself alone", async () => {
+test("a pair that the app rejects does not affect the other pairs", async () => {
   expect(await run({ pairs: ["DOGE-USDT", "BTC-USDT"] })).toMatchObject([
     { outcome: "refused", note: expect.stringMatching(/DOGE-USDT \(400\)/) },
     { outcome: "covered" },
   ]);
 });
 
-test("where the exchange gives no more, and where the calls are used up, it says which intervals are short", async () => {
+test("reports the incomplete intervals when the exchange has no more data or the call limit is reached", async () => {
   const long = { ...settings, history: Duration.days(30) };
   Object.assign(settings, { history: long.history });
   try {
@@ -312,14 +312,14 @@ test("where the exchange gives no more, and where the calls are used up, it says
   }
 });
 
-test("two backfills at once are refused, and a lock of a process that is gone is taken", () => {
+test("a second concurrent backfill is refused, and a dead process's lock is taken over", () => {
   writeFileSync(join(folder, "running.pid"), "1");
   expect(() => openJournal(folder, SCOPE)).toThrow(/\(PID 1\)/);
   writeFileSync(join(folder, "running.pid"), "999999999");
   openJournal(folder, SCOPE).close();
 });
 
-test("a journal that ended, is of another scope or a day old is not gone on with", () => {
+test("a journal that has ended, has another scope or is a day old is not resumed", () => {
   const first = openJournal(folder, SCOPE, { now: () => new Date("2026-01-01T00:00:00Z") });
   first.write({ event: "pair", result: { pair: "BTC-USDT", outcome: "covered", calls: 1, rows: 5 } });
   first.close();

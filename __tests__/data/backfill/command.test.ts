@@ -112,7 +112,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
 }
 
 describe("coverage", () => {
-  test("of a pair of which everything is there passes in all feeds, and the report is kept", async () => {
+  test("passes in all feeds for a pair with complete data, and saves the report", async () => {
     await fill("BTC-USDT");
     await gvfx("coverage --pairs btcusdt");
     expect(process.exitCode).toBe(0);
@@ -133,7 +133,7 @@ describe("coverage", () => {
     });
   });
 
-  test("one candle that is missing fails, with its place", async () => {
+  test("fails for one missing candle, and reports its position", async () => {
     const gone = Math.floor(now / MINUTE) * MINUTE - 77 * MINUTE;
     await fill("BTC-USDT", (feed, time) => feed !== "candles" || time !== gone);
     await gvfx("coverage --pairs BTC-USDT");
@@ -154,7 +154,7 @@ describe("coverage", () => {
     },
   );
 
-  test("a query that fails is no verdict", async () => {
+  test("gives no verdict when a query fails", async () => {
     await fill("BTC-USDT");
     platform.refuse = (path, args) =>
       path === "data:query" && args.table === "bingx_trades" ? "Too many documents read" : undefined;
@@ -163,7 +163,7 @@ describe("coverage", () => {
     transcript("coverage --pairs BTC-USDT", "a query fails");
   });
 
-  test("Convex that is away cannot be asked, which is status 2 and no report", async () => {
+  test("exits 2 without a report when Convex is unreachable", async () => {
     await platform.close();
     await gvfx("coverage --pairs BTC-USDT");
     transcript("coverage --pairs BTC-USDT", "Convex is away");
@@ -171,7 +171,7 @@ describe("coverage", () => {
     platform = await startPlatform();
   });
 
-  test("--wait looks again until it passes", async () => {
+  test("--wait repeats the check until it passes", async () => {
     let waits = 0;
     await gvfx("coverage --pairs BTC-USDT --wait 1m", {
       wait: async () => void (++waits === 2 && (await fill("BTC-USDT"))),
@@ -184,7 +184,7 @@ describe("coverage", () => {
     transcript("coverage --pairs DOGE-USDT,BTC-USDT,PEPE-USDT", "pairs that are in no catalog");
   });
 
-  test("the crypto section unless others are named, the gold one on request", async () => {
+  test("checks the crypto section by default, and the gold section on request", async () => {
     const { pairs } = JSON.parse(await gvfx("coverage --json --gold")) as CoverageReport;
     expect(pairs).toEqual([...env.markets.crypto, ...env.markets.gold]);
     expect(JSON.parse(await gvfx("coverage --json"))).toMatchObject({ pairs: env.markets.crypto, verdict: "fail" });
@@ -199,7 +199,7 @@ describe("backfill", () => {
   });
 
   // In these tests the API double fetches 150 candles per batch, so a few calls fill nine hours.
-  test("fills what is missing, and its coverage passes where the worker runs", async () => {
+  test("fills the gaps, and coverage then passes while the worker runs", async () => {
     await fill("BTC-USDT", (feed) => feed !== "candles" && feed !== "funding");
     await gvfx("backfill --pairs BTC-USDT --max-batches 4");
     expect(process.exitCode).toBe(0);
@@ -219,7 +219,7 @@ describe("backfill", () => {
     expect([process.exitCode, waits]).toEqual([0, 2]);
   });
 
-  test("a table that stays empty is status 1, for any answer of the app", async () => {
+  test("exits 1 when a table stays empty, whatever the app responds", async () => {
     platform.network.push("cut");
     const result = JSON.parse(await gvfx("backfill --pairs BTC-USDT --max-batches 4 --json")) as {
       backfill: { outcome: string }[];
@@ -234,14 +234,14 @@ describe("backfill", () => {
     expect(output.every((text) => text.startsWith("{"))).toBe(true);
   });
 
-  test("of answers that are lost it says what became of the calls", async () => {
+  test("reports the outcome of calls whose responses were lost", async () => {
     await fill("ETH-USDT", (feed) => feed !== "candles");
     platform.network.push("swallowed", "cut");
     await gvfx("backfill --pairs BTC-USDT,ETH-USDT", quick());
     transcript("backfill --pairs BTC-USDT,ETH-USDT", "answers are lost");
   });
 
-  test("interrupted, it says how to go on, and goes on", async () => {
+  test("says how to resume after an interrupt, and resumes", async () => {
     const wait = async (_: Duration, signal: AbortSignal): Promise<void> => {
       process.emit("SIGINT");
       signal.throwIfAborted();

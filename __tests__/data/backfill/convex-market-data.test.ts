@@ -25,10 +25,10 @@ function calls(
   };
 }
 
-describe("pages", () => {
+describe("pagination", () => {
   const offsets = fc.array(fc.integer({ min: -50, max: 500 }), { maxLength: 120 });
 
-  test("every candle from the window's begin on comes once, for any page size", async () => {
+  test("returns every candle since the window's start exactly once, for any page size", async () => {
     await fc.assert(
       fc.asyncProperty(offsets, fc.integer({ min: 2, max: 30 }), async (minutes, rowsAtOnce) => {
         const opens = [...new Set(minutes)].sort((a, b) => a - b).map((minute) => BEGIN + minute * 60_000);
@@ -45,7 +45,7 @@ describe("pages", () => {
     );
   });
 
-  test("so does every row of a feed that is listed", async () => {
+  test("returns every row of a listed feed exactly once", async () => {
     await fc.assert(
       fc.asyncProperty(offsets, fc.integer({ min: 2, max: 30 }), async (seconds, rowsAtOnce) => {
         const times = [...new Set(seconds)].sort((a, b) => a - b).map((second) => BEGIN + second * 1_000);
@@ -63,7 +63,7 @@ describe("pages", () => {
     );
   });
 
-  test("rows that all have one time are an error, not a loop and not a loss", async () => {
+  test("rows that all have the same time cause an error instead of a loop or lost rows", async () => {
     const convex = calls(() => [iso(BEGIN), iso(BEGIN), iso(BEGIN)]);
     await expect(convexMarketData(convex, undefined, 3).openTimes("BTC-USDT", "1m", BEGIN)).rejects.toThrow(
       problem("rows-of-one-time", { time: "2026-01-01T00:00:00.000Z" }),
@@ -71,7 +71,7 @@ describe("pages", () => {
   });
 });
 
-test("a row without a time is an error: it must not count as none", async () => {
+test("a row without a time causes an error instead of being ignored", async () => {
   await expect(
     convexMarketData(calls(() => [{ captured_at: null }])).times("ticker", "BTC-USDT", BEGIN),
   ).rejects.toThrow(problem("no-time", { table: "bingx_tickers", field: "captured_at" }));
@@ -119,7 +119,7 @@ describe("a table that is too large for the app's own query", () => {
     expect(convex.asked).toEqual(["data:query", "_system/cli/tableData:default"]);
   });
 
-  test("without the admin key it says both what was refused and what is missing", async () => {
+  test("is reported without the admin key, naming both the refused query and the missing key", async () => {
     await expect(convexMarketData(large()).times("trades", "BTC-USDT", BEGIN)).rejects.toThrow(QueryFailed);
     const data = convexMarketData(large(), () => Promise.reject(new Error("VAULT_TOKEN is not set")));
     await expect(data.times("trades", "BTC-USDT", BEGIN)).rejects.toThrow(
@@ -128,7 +128,7 @@ describe("a table that is too large for the app's own query", () => {
   });
 });
 
-test("runs are read with what became of them", async () => {
+test("runs are read with their outcomes", async () => {
   const run = {
     id: "1",
     trigger: "manual",
@@ -165,7 +165,7 @@ describe("calls", () => {
   });
   afterAll(() => new Promise((done) => server.close(done)));
 
-  test("a question that a restart cut off is asked again, three times at most", async () => {
+  test("a query interrupted by a restart is retried, at most three times", async () => {
     answers.push({ status: 503, body: "" }, { status: 503, body: "" });
     expect(await convex.query("e2e:ping", {})).toBe(1);
     answers.push(...Array.from({ length: 3 }, () => ({ status: 503, body: "" })));
@@ -173,7 +173,7 @@ describe("calls", () => {
     expect(answers).toEqual([]);
   });
 
-  test("a refusal is told by its first line and not asked again; functions that are not there were not deployed", async () => {
+  test("a refusal is reported by its first line and not retried; missing functions are reported as not deployed", async () => {
     answers.push({
       status: 200,
       body: {

@@ -9,7 +9,7 @@ function data(...answers: readonly (readonly string[])[]) {
   return { asked, market: postgresMarketData({ address: "here", query: ask }, ["BTC-USDT", "O'X"], runs) };
 }
 
-test("one question brings a feed's times of all pairs; another moment is another question", async () => {
+test("one query returns a feed's times for all pairs; a different point in time needs another query", async () => {
   const { asked, market } = data(["BTC-USDT|1000", "O'X|1500", "BTC-USDT|2000"], ["BTC-USDT|2000"]);
   const times = [await market.times("ticker", "BTC-USDT", 500), await market.times("ticker", "O'X", 500)];
   expect([times, asked.length]).toEqual([[[1000, 2000], [1500]], 1]);
@@ -19,7 +19,7 @@ test("one question brings a feed's times of all pairs; another moment is another
   );
 });
 
-test("candles by their interval, and where they begin and end", async () => {
+test("reads candles by interval, with their first and last times", async () => {
   const { asked, market } = data(["BTC-USDT|1000"], [], ["1000|61000"], ["|"]);
   expect(await market.openTimes("BTC-USDT", "1m", 0)).toEqual([1000]);
   expect(await market.openTimes("BTC-USDT", "1h", 0)).toEqual([]);
@@ -28,7 +28,7 @@ test("candles by their interval, and where they begin and end", async () => {
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: undefined, newest: undefined });
 });
 
-test("a question that failed is asked again", async () => {
+test("a failed query is repeated", async () => {
   let times = 0;
   const ask = async () => (times++ === 0 ? Promise.reject(new Error("away")) : ["BTC-USDT|1000"]);
   const market = postgresMarketData({ address: "here", query: ask }, ["BTC-USDT"], runs);
@@ -36,7 +36,7 @@ test("a question that failed is asked again", async () => {
   expect(await market.times("ticker", "BTC-USDT", 0)).toEqual([1000]);
 });
 
-test("before the app has written anything there is no row", async () => {
+test("returns no rows before the app has written anything", async () => {
   const ask = () => Promise.reject(new Error('ERROR:  relation "bingx_candles" does not exist at character 9'));
   const market = postgresMarketData({ address: "here", query: ask }, ["BTC-USDT"], runs);
   expect(await market.openTimes("BTC-USDT", "1m", 0)).toEqual([]);

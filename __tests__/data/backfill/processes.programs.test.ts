@@ -133,7 +133,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
       ...new Set(cells.filter(({ verdict }) => verdict !== "pass").map(({ feed, verdict }) => `${feed} ${verdict}`)),
     ].sort();
 
-  test("six crypto pairs: before, nothing passes; after the backfill, candles and funding do", async () => {
+  test("for six crypto pairs, nothing passes before the backfill, and candles and funding pass after it", async () => {
     expect(failing(await gvfx("coverage"))).toHaveLength(7);
     const { backfill, coverage } = await gvfx<{ backfill: PairResult[]; coverage: CoverageReport }>("backfill");
     expect(backfill.map(({ pair, outcome, calls }) => [pair, outcome, calls])).toEqual(
@@ -147,7 +147,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     expect(failing(coverage)).not.toEqual(expect.arrayContaining([expect.stringMatching(/candles|funding/)]));
   });
 
-  test("with a worker, all feeds of all nine pairs pass; without it, the five that have no past fail again", async () => {
+  test("with a worker, all feeds of all nine pairs pass; without it, the five feeds without history fail again", async () => {
     worker = start("jobs/worker.ts", { BINGX_WS_ENABLED: "false" });
     const { backfill } = await gvfx<{ backfill: PairResult[] }>("backfill --gold --fresh");
     expect(backfill.map(({ outcome }) => outcome)).toEqual(Array.from({ length: 9 }, () => "covered"));

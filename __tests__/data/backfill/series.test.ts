@@ -15,7 +15,7 @@ describe("candles", () => {
   const window = { from: BEGIN, now: BEGIN + 120 * MINUTE + 30_000 };
   const look = (times: readonly number[], lateMs = 2 * MINUTE) => candleSeries("1m", times, window, lateMs);
 
-  test("a whole window has no gap, and its edges are told", () => {
+  test("a complete window has no gap, and its bounds are reported", () => {
     expect(look(opens(121))).toMatchObject({
       interval: "1m",
       rows: 121,
@@ -27,7 +27,7 @@ describe("candles", () => {
     });
   });
 
-  test("each candle taken out of the middle counts as missing once, and the gaps name its place", () => {
+  test("each candle removed from the middle counts as missing once, and the gaps give its position", () => {
     fc.assert(
       fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 119 }), { maxLength: 60 }), (taken) => {
         const series = look(opens(121, taken));
@@ -45,7 +45,7 @@ describe("candles", () => {
     );
   });
 
-  test("neither the order of the rows nor a row that comes twice changes anything", () => {
+  test("row order and duplicate rows do not affect the result", () => {
     fc.assert(
       fc.property(fc.shuffledSubarray(opens(121)), fc.integer({ min: 0, max: 20 }), (subset, twice) => {
         const doubled = [...subset, ...subset.slice(0, twice)];
@@ -54,7 +54,7 @@ describe("candles", () => {
     );
   });
 
-  test("what is missing at the window's begin counts, and what opened before it does not", () => {
+  test("candles missing at the window's start count, and earlier ones do not", () => {
     expect(look(opens(121, [0, 1, 2]))).toMatchObject({
       missing: 3,
       gapCount: 1,
@@ -66,7 +66,7 @@ describe("candles", () => {
     });
   });
 
-  test("the newest whole candle may be as late as is allowed, and not later", () => {
+  test("the newest closed candle may be late by the allowed delay, but no more", () => {
     // The 02:00 candle is open. The 01:59 candle closed 30 s ago, 01:58 closed 90 s ago, and 01:57 closed 150 s ago.
     expect(look(opens(120)).missing).toBe(0);
     expect(look(opens(119)).missing).toBe(0);
@@ -76,11 +76,11 @@ describe("candles", () => {
     });
   });
 
-  test("an empty table is missing all of it", () => {
+  test("an empty table is missing every candle", () => {
     expect(look([])).toMatchObject({ rows: 0, missing: 120, gapCount: 1, oldest: undefined, newest: undefined });
   });
 
-  test("months are no gap between each other, and a month left out is one", () => {
+  test("consecutive months have no gap, and a skipped month is a gap", () => {
     const months = ["2025-11", "2025-12", "2026-01", "2026-02", "2026-03"].map((month) =>
       Date.parse(`${month}-01T00:00:00Z`),
     );
@@ -92,7 +92,7 @@ describe("candles", () => {
     });
   });
 
-  test("weeks and three days need not begin where 1970 did", () => {
+  test("weekly and three-day candles need not be aligned with the Unix epoch", () => {
     for (const [interval, step] of [
       ["1w", intervalMs("1w")],
       ["3d", intervalMs("3d")],
@@ -106,12 +106,12 @@ describe("candles", () => {
     }
   });
 
-  test("what is no interval is refused", () => {
+  test("an invalid interval is refused", () => {
     for (const text of ["", "m", "0m", "1x", "1.5m", "100m"]) expect(() => intervalMs(text)).toThrow(RangeError);
   });
 });
 
-describe("feeds without a step", () => {
+describe("feeds without a fixed interval", () => {
   test("the longest silence is the longest distance, both ends of the window included", () => {
     fc.assert(
       fc.property(
@@ -134,7 +134,7 @@ describe("feeds without a step", () => {
     );
   });
 
-  test("rows before the window are none of it", () => {
+  test("rows before the window are ignored", () => {
     expect(timeSeries([BEGIN - 1, BEGIN + 5], { from: BEGIN, now: BEGIN + 10 }, 100)).toMatchObject({
       rows: 1,
       gapCount: 0,
@@ -142,7 +142,7 @@ describe("feeds without a step", () => {
   });
 });
 
-test("lengths of time for people", () => {
+test("durations are formatted for people", () => {
   expect([400, 5_000, 125_000, 3_600_000, 8.5 * 3_600_000, 30 * 86_400_000].map(lengthText)).toEqual([
     "0.4 s",
     "5 s",

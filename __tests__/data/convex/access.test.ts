@@ -29,19 +29,19 @@ test("production's addresses are those of the tailnet, the lab's are published o
   );
 });
 
-test("a port that the lab does not publish is named, with what to do", () => {
+test("a port that the lab does not publish is reported with a fix", () => {
   const without: Environment = { ...lab, lab: { ...lab.lab!, published: [] } };
   expect(() => convexAddress(connect(without), "legacy")).toThrow(/ 3210 .* legacy.*lab\.published/);
 });
 
-test("legacy's key is the variable's; its instance is the one that the key names", async () => {
+test("legacy's key comes from the variable, and its instance name from the key", async () => {
   const key = computeAdminKey("legacy-instance", secret);
   const access = convexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: ` ${key}\n` }), "legacy");
   expect(await access.adminKey()).toBe(key);
   expect(await access.instanceName()).toBe("legacy-instance");
 });
 
-test("a variable that is no key is refused without being repeated", async () => {
+test("a variable that is not a valid key is refused without printing its value", async () => {
   const access = convexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: "hunter2-and-more" }), "legacy");
   await expect(access.adminKey()).rejects.toMatchObject({
     id: "no-admin-key",
@@ -50,7 +50,7 @@ test("a variable that is no key is refused without being repeated", async () => 
   });
 });
 
-test("with neither variable nor command, both ways are named", async () => {
+test("without a variable or a command, the error names both options", async () => {
   const env = {
     ...production,
     legacy: { ...production.legacy, commands: { ...production.legacy.commands, convexAdminKey: undefined } },
@@ -110,7 +110,7 @@ describe("Vault", () => {
     if (key) secrets.set("data/convex-admin", { CONVEX_ADMIN_KEY: key, OTHER: "kept" });
   };
 
-  test("a key is made of the secret, stored beside what is there, and taken from there", async () => {
+  test("a key is derived from the secret, stored beside the existing fields, and read from there", async () => {
     place();
     const made = await store().read();
     expect(made.stored).toBe(false);
@@ -132,7 +132,7 @@ describe("Vault", () => {
     expect(decryptAdminKey(key, secret)?.instance).toBe(instance);
   });
 
-  test("a caller that may read only the key takes it as it is", async () => {
+  test("a caller that may read only the key uses it unchecked", async () => {
     const key = computeAdminKey(instance, secret);
     place(key);
     secrets.set("data/convex", "denied");
@@ -141,7 +141,7 @@ describe("Vault", () => {
     await expect(store().read()).rejects.toThrow(problem("secret-denied", { path: "gvfx/data/convex" }));
   });
 
-  test("no secret, no token, no right to write, a change meanwhile: each says what to do", async () => {
+  test("a missing secret, a missing token, a denied write and a concurrent change each report a fix", async () => {
     await expect(store().read()).rejects.toThrow(problem("no-secret", { path: "gvfx/data/convex" }));
     expect(() => store("")).toThrow(MissingCredential);
     place(computeAdminKey(instance, secret));

@@ -66,7 +66,7 @@ function world() {
   };
 }
 
-test("the same on both sides: counts, samples, files and artefacts, and what nobody can look at is named", async () => {
+test("counts, samples, files and artefacts match on both sides, and anything that cannot be checked is listed", async () => {
   const result = await world().check();
   expect(result.problems).toEqual([]);
   expect(result.files).toEqual({ inSnapshot: 2, inInstance: 2, whole: 2, bytes: MODEL.length + 4 });
@@ -90,7 +90,7 @@ test("the same on both sides: counts, samples, files and artefacts, and what nob
   });
 });
 
-test("without the app's functions the files are found by what the snapshot says of them", async () => {
+test("without the app's functions, files are looked up by their metadata in the snapshot", async () => {
   const { check } = world();
   fake.deployed = false;
   // Neither the instance nor this snapshot has a URL for the files, so none may count as intact.
@@ -169,7 +169,7 @@ test.each<[string, (w: ReturnType<typeof world>) => void, RegExp]>([
   for (const { fix } of problems) expect(fix.length).toBeGreaterThan(20);
 });
 
-test("a run that the import closed is as it should be; one that another client changed is not", async () => {
+test("a run closed by the import is accepted; a run changed by another client is not", async () => {
   const closed = world();
   Object.assign(closed.runs[0], {
     status: "failed",
@@ -183,7 +183,7 @@ test("a run that the import closed is as it should be; one that another client c
   expect((await closed.check()).problems).toMatchObject([{ place: "ingestion_runs r1" }]);
 });
 
-test("many of one kind are counted, not listed one by one", async () => {
+test("many problems of one kind are counted instead of listed", async () => {
   const w = world();
   for (const trade of w.trades) Object.assign(trade, { price: 0 });
   const { problems } = await w.check();

@@ -69,7 +69,7 @@ const call = () =>
   };
 const leftovers = () => readdirSync(tmpdir()).filter((name) => name.startsWith("gvfx-convex-"));
 
-test("it runs with the key in its environment alone, without deployment, credentials or the operator's folder", async () => {
+test("the CLI gets the key only through its environment, and runs without the operator's deployment, credentials or folder", async () => {
   const before = leftovers();
   await cli("writeFileSync(process.argv[process.argv.indexOf('--path') + 1], 'zip', { mode: 0o644 })").exportSnapshot(
     join(folder, "out.zip"),
@@ -93,19 +93,19 @@ test("it runs with the key in its environment alone, without deployment, credent
   expect(leftovers()).toEqual(before);
 });
 
-test("an import replaces everything and asks nobody", async () => {
+test("an import replaces everything without prompting", async () => {
   await cli("").importSnapshot("s.zip");
   expect(call().args).toEqual(["import", "--replace-all", "-y", join(process.cwd(), "s.zip")]);
 });
 
-test("what it says is relayed line by line, without colours, stack frames or the key", async () => {
+test("the CLI's output is relayed line by line, without colours, stack frames or the key", async () => {
   await cli(
     `process.stderr.write("\\u001b[32m- Uploading\\u001b[0m\\rdone with ${KEY}\\nat frame (x.js:1)\\nlast")`,
   ).importSnapshot("s.zip");
   expect(lines).toEqual(["- Uploading", "done with <admin key>", "last"]);
 });
 
-test("a failure says what was asked, of whom, and the last that it said; the key is not in it", async () => {
+test("a failure reports the operation, the target and the CLI's last output, without the key", async () => {
   const failure = await cli(`console.error("first\\n✖ Error: refused ${KEY}"); process.exitCode = 3`)
     .importSnapshot("s.zip")
     .catch((error: Error) => error);
@@ -114,7 +114,7 @@ test("a failure says what was asked, of whom, and the last that it said; the key
   );
 });
 
-test("interrupted, it ends and is said to have been", async () => {
+test("an interrupt ends the CLI and is reported as an interrupt", async () => {
   const stop = new AbortController();
   const running = cli(`console.error("begun"); setInterval(() => undefined, 1000)`, stop.signal);
   const ended = running.importSnapshot("s.zip");
@@ -127,12 +127,12 @@ test("interrupted, it ends and is said to have been", async () => {
   clearInterval(watch);
 });
 
-test("another version than the one that was tried is refused, with what to do", async () => {
+test("an untested CLI version is refused with a fix", async () => {
   writeFileSync(join(folder, "convex", "package.json"), JSON.stringify({ version: "1.49.0" }));
   await expect(cli("").importSnapshot("s.zip")).rejects.toThrow(/ 1\.48\.0 .*1\.49\.0 .*npm ci$/);
 });
 
-test("a deploy sees functions and settings, and the app's packages but its convex; the checkout stays as it is", async () => {
+test("a deploy sees the functions, the settings and the app's packages except convex; the checkout is unchanged", async () => {
   const app = join(folder, "app");
   for (const path of ["src/convex", "node_modules/zod", "node_modules/convex"])
     mkdirSync(join(app, path), { recursive: true });
@@ -160,7 +160,7 @@ test.each([
   await expect(cli("").deploy(folder)).rejects.toThrow(message);
 });
 
-test("environment variables: values by standard input and output only, to the letter", async () => {
+test("environment variable values pass only through standard input and output, unchanged", async () => {
   const store = cli(`
     if (process.argv[3] === "list") console.log("A\\nB");
     if (process.argv[3] === "get") console.log(process.argv[4] === "A" ? "one" : "two\\nlines\\n");`);

@@ -70,25 +70,25 @@ async function refused(scene: string): Promise<void> {
   nothingSent();
 }
 
-test("a snapshot that is cut off is refused before the target is spoken to", async () => {
+test("a truncated snapshot is refused before the target is contacted", async () => {
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   truncateSync(file, 20_000);
   await refused("a snapshot that is cut off");
   expect(fake.asked).toEqual([]);
 });
 
-test("what is no snapshot is said to be none", async () => {
+test("a file that is not a snapshot is reported as such", async () => {
   writeFileSync(file, "hello");
   await refused("no snapshot");
 });
 
-test("a target with data is refused without the word", async () => {
+test("a target with data is refused without confirmation", async () => {
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   fake.tables.set("trades", [{ _id: "k1" }, { _id: "k2" }]).set("empty", []);
   await refused("a target with data");
 });
 
-test("with the word it is replaced, and what the target then has is compared: the fake imports nothing, which is found", async () => {
+test("with confirmation the target is replaced and then compared, which detects that the fake imported nothing", async () => {
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   fake.tables.set("trades", [{ _id: "k1" }]);
   const { status, written } = await data(["import", file, "--to", "nomad", "--replace-everything", "--json"]);
@@ -98,7 +98,7 @@ test("with the word it is replaced, and what the target then has is compared: th
   expect(result.against.problems.map(({ place }) => place)).toEqual(expect.arrayContaining(["set_kinds", "trades"]));
 });
 
-test("numbers as a JSON tool leaves them are refused before anything is sent, unless the app itself writes them so", async () => {
+test("numbers rewritten by a JSON tool are refused before the upload, unless the app itself writes them that way", async () => {
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   const member = "set_ticks/documents.jsonl";
   file = await withLines(await unzip(file), member, (lines) =>
@@ -133,20 +133,20 @@ async function imports(path: string): Promise<void> {
   };
 }
 
-test("what is imported is compared with the snapshot, and is the same", async () => {
+test("the imported data is compared with the snapshot, and matches", async () => {
   await writeDataset(file, { seed: 1, bytes: 20_000 });
   await imports(file);
   const args = ["import", file, "--to", "nomad"];
   expectSaid(args, await data(args));
 });
 
-test("runs are closed on request, and the answer says how many", async () => {
+test("runs are closed on request, and the output says how many", async () => {
   fake.tables.set("ingestion_runs", [{ _id: "k", id: "u", status: "running", finished_at: null }]);
   const args = ["close-runs", "--on", "nomad"];
   expectSaid(args, await data(args));
 });
 
-test("the admin key is shown only on request; without it nothing of it is printed anywhere", async () => {
+test("the admin key is printed only on request", async () => {
   const quiet = await data(["admin-key"]);
   expect(quiet.status).toBe(0);
   expect(quiet.written + quiet.complained).not.toContain(KEY.split("|")[1]);
@@ -164,12 +164,12 @@ test("the admin key is stored on request, once", async () => {
   expectSaid(legacy, refusal, "legacy's is not stored");
 });
 
-test("a key that Convex refuses", async () => {
+test("reports a key that Convex refuses", async () => {
   const key = computeAdminKey(INSTANCE, Buffer.from(SECRET).reverse());
   expectSaid(["admin-key"], await data(["admin-key"], { key }), "a key that Convex refuses");
 });
 
-test("nobody there", async () => {
+test("reports an unreachable Convex", async () => {
   const args = ["export", "--from", "nomad", "--out", file];
   expectSaid(args, await data(args, { address: "http://127.0.0.1:9" }), "nobody there");
 });

@@ -24,13 +24,13 @@ jest.setTimeout(300_000);
     return all;
   };
 
-  test("does what the platform asks of a Convex", async () => {
+  test("meets the platform's requirements of a Convex", async () => {
     const all = await run();
     expect(all.filter(({ differs }) => differs !== undefined)).toEqual([]);
     expect(all).toHaveLength(8);
   });
 
-  test("one that has data is left alone", async () => {
+  test("a Convex that has data is left alone", async () => {
     const before = await new ConvexInstance(double.access("nomad")).counts();
     await expect(run()).rejects.toThrow(problem("has-data"));
     expect(await new ConvexInstance(double.access("nomad")).counts()).toEqual(before);

@@ -45,7 +45,7 @@ const nth = (line: string, n: number) => {
   return (asked: string) => asked === line && ++seen >= n;
 };
 
-test("a snapshot is uploaded in parts, confirmed and followed; nothing is left on disk", async () => {
+test("a snapshot is uploaded in parts, confirmed and polled; nothing is left on disk", async () => {
   await expect(run()).resolves.toEqual({
     importId: "import1",
     written: content.length,
@@ -57,7 +57,7 @@ test("a snapshot is uploaded in parts, confirmed and followed; nothing is left o
   expect(readdirSync(join(folder, "imports"))).toEqual([]);
 });
 
-test("an upload that broke off at the third part goes on there", async () => {
+test("an upload that failed at the third part resumes there", async () => {
   fake.cutBefore = nth("POST /api/import/upload_part", 3);
   await expect(run()).rejects.toThrow("socket hang up");
   fake.cutBefore = () => false;
@@ -77,7 +77,7 @@ test("a record whose last line was cut off loses that line only", async () => {
   expect(fake.imports[0].content.equals(content)).toBe(true);
 });
 
-test("a passing trouble is tried again within one run", async () => {
+test("a transient error is retried within one run", async () => {
   fake.cutAfter = (() => {
     let cuts = 0;
     return (line: string) => line === "POST /api/import/upload_part" && cuts++ < 1;
@@ -86,7 +86,7 @@ test("a passing trouble is tried again within one run", async () => {
   expect(fake.imports[0].content.equals(content)).toBe(true);
 });
 
-test("an upload that the backend has forgotten begins anew", async () => {
+test("an upload that the backend has discarded starts again", async () => {
   fake.cutBefore = nth("POST /api/import/upload_part", 3);
   await expect(run()).rejects.toThrow();
   fake.cutBefore = () => false;
@@ -95,7 +95,7 @@ test("an upload that the backend has forgotten begins anew", async () => {
   expect(fake.imports.map(({ content: got }) => got.equals(content))).toEqual([true]);
 });
 
-test("another file of the same name goes on with nothing", async () => {
+test("a different file with the same name does not resume the upload", async () => {
   fake.cutBefore = nth("POST /api/import/upload_part", 3);
   await expect(run()).rejects.toThrow();
   fake.cutBefore = () => false;
@@ -105,7 +105,7 @@ test("another file of the same name goes on with nothing", async () => {
   expect(fake.imports[0].content.equals(content)).toBe(true);
 });
 
-test("interrupted while the backend works: the next run follows that import, and begins none", async () => {
+test("after an interrupt during the backend's import, the next run polls that import instead of starting another", async () => {
   fake.outcome = undefined;
   const stop = new AbortController();
   const first = run({ log: (line) => void (line === "Importing" && stop.abort()) }, stop.signal);
@@ -122,7 +122,7 @@ test("interrupted while the backend works: the next run follows that import, and
   expect(fake.imports).toHaveLength(1);
 });
 
-test("interrupted before it was confirmed: the upload is not made again", async () => {
+test("after an interrupt before the confirmation, the upload is not repeated", async () => {
   fake.cutBefore = (line) => line === "POST /api/perform_import";
   await expect(run()).rejects.toThrow();
   fake.cutBefore = () => false;
@@ -144,13 +144,13 @@ test("a backend that is too busy to respond is waited for, but not for ever", as
   await expect(runWithTimeouts(10)).rejects.toBe(timeout);
 });
 
-test("a confirmation whose answer was lost is one", async () => {
+test("a confirmation still counts when its response was lost", async () => {
   fake.cutAfter = (line) => line === "POST /api/perform_import";
   await expect(run()).resolves.toMatchObject({ importId: "import1" });
   expect(fake.performed).toBe(1);
 });
 
-test("a target that may not be replaced: refused before anything is sent", async () => {
+test("a target that may not be replaced is refused before anything is sent", async () => {
   fake.tables.set("trades", [{ _id: "k1" }]).set("empty", []);
   fake.store("f1", Buffer.from("x"));
   const seen: unknown[] = [];
@@ -179,7 +179,7 @@ test("while another client's import runs, ours is refused, and the error names t
   expect(fake.uploadsBegun).toBe(0);
 });
 
-test("an import that failed says why, and the next run begins anew", async () => {
+test("a failed import reports why, and the next run starts again", async () => {
   fake.outcome = () => ({ state: "failed", error_message: "Hit an error on line 3" });
   await expect(run()).rejects.toMatchObject({
     name: "ImportFailed",
@@ -198,7 +198,7 @@ test("a file that became shorter is not imported", async () => {
   expect(fake.imports).toEqual([]);
 });
 
-test("after cuts at any requests, repeating the command imports the whole file, once", async () => {
+test("after connection failures at any requests, repeating the command imports the whole file exactly once", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.record({ at: fc.integer({ min: 1, max: 14 }), done: fc.boolean() }), { maxLength: 4 }),

@@ -6,7 +6,7 @@ afterEach(() => fake.close());
 
 const rows = (count: number) => Array.from({ length: count }, (_, i) => ({ _id: `k${i}`, n: BigInt(i) }));
 
-test("tables are counted, and waited for while the backend has not counted them itself", async () => {
+test("tables are counted, waiting until the backend's counts are ready", async () => {
   fake.tables.set("b", rows(2)).set("a", []);
   fake.uncountedFor = 3;
   expect([...(await fake.instance().counts())]).toEqual([
@@ -16,7 +16,7 @@ test("tables are counted, and waited for while the backend has not counted them 
   expect(fake.asked.filter((line) => line.includes("tableSize"))).toHaveLength(5);
 });
 
-test("a backend that never counts its tables is said to be one", async () => {
+test("a backend that never counts its tables is reported as unavailable", async () => {
   fake.tables.set("a", []);
   fake.uncountedFor = Infinity;
   await expect(fake.instance().count("a")).rejects.toMatchObject({
@@ -25,7 +25,7 @@ test("a backend that never counts its tables is said to be one", async () => {
   });
 });
 
-test("documents come over pages, in either order, with their kinds", async () => {
+test("documents are paginated, in either order, with their value types preserved", async () => {
   fake.tables.set("t", rows(2_500));
   const seen = async (order: "asc" | "desc") => {
     const ids: unknown[] = [];
@@ -40,7 +40,7 @@ test("documents come over pages, in either order, with their kinds", async () =>
   );
 });
 
-test("a page that is too large is asked for again, smaller, and no row is lost or twice", async () => {
+test("a page that is too large is requested again with fewer rows, and no row is lost or duplicated", async () => {
   fake.tables.set("t", rows(700));
   fake.pageLimit = 3_000;
   const ids: unknown[] = [];
@@ -48,7 +48,7 @@ test("a page that is too large is asked for again, smaller, and no row is lost o
   expect(ids).toEqual(rows(700).map(({ _id }) => _id));
 });
 
-test("a refused key: which side, what to do, and never the key", async () => {
+test("a refused key is reported with the side and a fix, but without the key", async () => {
   const wrong = KEY.slice(0, -1) + (KEY.endsWith("0") ? "1" : "0");
   const failure = await fake
     .instance({ key: wrong })
@@ -59,7 +59,7 @@ test("a refused key: which side, what to do, and never the key", async () => {
   expect((failure as Error).message).not.toContain(wrong);
 });
 
-test("what an answer repeats of the key is not shown", async () => {
+test("a key that is echoed in a response is redacted", async () => {
   const failure = await fake
     .instance()
     .admin(`/api/import/upload_part?uploadToken=none&partNumber=1`, new Uint8Array(3))
@@ -68,7 +68,7 @@ test("what an answer repeats of the key is not shown", async () => {
   expect((failure as Error).message).not.toContain(KEY);
 });
 
-test("a query is asked again while the backend is away; a mutation is not, for nobody knows whether it was done", async () => {
+test("a query is retried while the backend is down; a mutation is not, because it may have been applied", async () => {
   fake.tables.set("ingestion_runs", []);
   fake.awayFor = 2;
   await expect(fake.instance().tables()).resolves.toEqual(["ingestion_runs"]);
@@ -79,14 +79,14 @@ test("a query is asked again while the backend is away; a mutation is not, for n
   expect(fake.asked.filter((line) => line === "ingestion_runs:complete")).toHaveLength(1);
 });
 
-test("functions that are not deployed are told from functions that fail", async () => {
+test("undeployed functions are distinguished from failing functions", async () => {
   fake.deployed = false;
   await expect(fake.instance().call("query", "storage:getFileUrl", { storageId: "x" })).rejects.toMatchObject({
     reason: "no-function",
   });
 });
 
-test("a stored file is hashed as it comes; one that is gone is undefined", async () => {
+test("a stored file is hashed while it streams; a missing file gives undefined", async () => {
   const row = fake.store("f1", Buffer.from("hello"));
   const { internalId } = fake.files.get("f1")!;
   expect(await fake.instance().hashFile(internalId)).toEqual({ sha256: row.sha256, size: 5 });

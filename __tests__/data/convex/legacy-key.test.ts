@@ -15,12 +15,12 @@ const run = (script: string, variables: Record<string, string> = {}) =>
     encoding: "utf8",
   });
 
-test("the command runs in a checkout of any name, with nothing to read", () => {
+test("the command runs in a checkout of any name, with empty standard input", () => {
   writeFileSync(join(folder, "key.sh"), 'cat; printf "%s\\n" "legacy|01 of $1"');
   expect(run(asLoginUser(folder, "sh key.sh 'a b'"))).toBe("legacy|01 of a b\n");
 });
 
-test("as root by sudo, it runs as who logged in", () => {
+test("under sudo, the command runs as the login user", () => {
   mkdirSync(join(folder, "bin"));
   writeFileSync(join(folder, "bin", "sudo"), '#!/bin/sh\necho "sudo $1 $2 $3 $4"; shift 4; exec "$@"');
   chmodSync(join(folder, "bin", "sudo"), 0o755);
@@ -30,6 +30,6 @@ test("as root by sudo, it runs as who logged in", () => {
   ).toBe("sudo -n -H -u trader\nhere\n");
 });
 
-test("a checkout that is not there fails instead of running elsewhere", () => {
+test("a missing checkout fails the command instead of running it elsewhere", () => {
   expect(() => run(`${asLoginUser(join(folder, "gone"), "echo here")} 2>/dev/null`)).toThrow();
 });

@@ -45,7 +45,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("a data set of every kind of value goes there by our upload, back by the CLI's, and is the same to the byte", async () => {
+  test("a data set with every value type survives a round trip through our upload and the CLI's, byte for byte", async () => {
     const set = await validateSnapshot(file("set.zip"));
     expect(set.problems).toEqual([]);
     const { written } = await importSnapshot(at(legacy, "legacy"), set, { recordFolder: file("imports") });
@@ -65,7 +65,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     expect(back.files).toEqual(there.files);
   });
 
-  test("what an export says", async () => {
+  test("the export command's output matches its transcript", async () => {
     const [written, complained]: [string[], string[]] = [[], []];
     const command = convexCommands(() => environment, {
       variables: process.env,
@@ -90,7 +90,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     );
   });
 
-  test("against the running backend: everything the same; after one write, that row", async () => {
+  test("a comparison with the running backend finds no difference, and after one write finds that row", async () => {
     const report = await validateSnapshot(file("there.zip"));
     const snapshot = await openSnapshot(file("there.zip"));
     const check = () => validateAgainst(report, snapshot, at(nomad, "nomad"), { samples: 5 });
@@ -113,7 +113,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     await snapshot.close();
   });
 
-  test("runs that were left running are closed by the app's function, and that is all that differs", async () => {
+  test("runs left running are closed by the app's function, and nothing else differs", async () => {
     const there = at(legacy, "legacy");
     await there.call("mutation", "ingestion_runs:create", {
       source_type: "bingx",
@@ -140,7 +140,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     ).toMatchObject({ created: true });
   });
 
-  test("the backend is killed in the middle of an upload: the next run goes on where it was, and all of it arrives", async () => {
+  test("after the backend is killed during an upload, the next run resumes it and all data arrives", async () => {
     const report = await validateSnapshot(file("there.zip"));
     const stop = new AbortController();
     let parts = 0;

@@ -23,7 +23,7 @@ const run = (id: string, fields = {}) => ({
   ...fields,
 });
 
-test("only runs that run still are ended, with their counts and who did it", async () => {
+test("only running runs are closed, with their counts and who closed them", async () => {
   fake.tables.set("ingestion_runs", [
     run("a"),
     run("b", { status: "succeeded", finished_at: "t" }),
@@ -46,12 +46,12 @@ test("only runs that run still are ended, with their counts and who did it", asy
   expect(await closeRunningRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
 });
 
-test("a run without an id is named, not forgotten", async () => {
+test("a run without an id is reported, not skipped", async () => {
   fake.tables.set("ingestion_runs", [run("a", { id: undefined })]);
   expect(await closeRunningRuns(fake.instance())).toEqual({ closed: 0, withoutId: ["k-a"] });
 });
 
-test("nothing to close needs no functions; something to close says what is missing", async () => {
+test("the app's functions are needed only when there is a run to close, and are then reported if missing", async () => {
   fake.deployed = false;
   expect(await closeRunningRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
   fake.tables.set("ingestion_runs", [run("a")]);
@@ -61,7 +61,7 @@ test("nothing to close needs no functions; something to close says what is missi
   });
 });
 
-test("a run that the import closed is told from one that another client changed", async () => {
+test("a run closed by the import is distinguished from a run changed by another client", async () => {
   const before = run("a");
   const closed = {
     ...before,

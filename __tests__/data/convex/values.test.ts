@@ -28,7 +28,7 @@ const forDouble = (given: unknown): unknown => {
 };
 type Value = Parameters<typeof sameValue>[0];
 
-test("an export's line and the API's answer are read into the same value, for every kind", () => {
+test("an export line and an API response parse to the same value, for every type", () => {
   fc.assert(
     fc.property(fc.dictionary(fc.stringMatching(/^[a-z][a-z0-9_]{0,6}$/), value), (fields) => {
       const exported = parseExported(toText(forDouble(fields) as Parameters<typeof toText>[0]));
@@ -56,7 +56,7 @@ test.each<[string, Value, Value]>([
   expect(sameValue(left, right)).toBe(false);
 });
 
-test("NaN is the same as NaN, and a difference deep inside names its field", () => {
+test("NaN equals NaN, and a nested difference names its field", () => {
   expect(sameValue([NaN], [NaN])).toBe(true);
   expect(
     differingFields(
@@ -66,7 +66,7 @@ test("NaN is the same as NaN, and a difference deep inside names its field", () 
   ).toEqual(["a", "d"]);
 });
 
-test("numbers inside of strings stay text; what an int64 cannot hold is a float, as the import reads it", () => {
+test("numbers inside strings stay text; an integer too large for int64 is a float, as in an import", () => {
   expect(parseExported('{"a":"1.0 \\" 2","b":-0,"c":9223372036854775808,"d":-9223372036854775808}')).toEqual({
     a: '1.0 " 2',
     b: -0,
@@ -75,6 +75,6 @@ test("numbers inside of strings stay text; what an int64 cannot hold is a float,
   });
 });
 
-test.each(["[1]", "1", "", '{"a":', "null"])("%p is no document", (line) => {
+test.each(["[1]", "1", "", '{"a":', "null"])("%p is not a document", (line) => {
   expect(() => parseExported(line)).toThrow(SyntaxError);
 });

@@ -4,13 +4,13 @@ import { floatText, valueText } from "../../../scripts/data/dataset/notation";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { smallDataset, temporary, unzip, linesIn } from "../snapshot/zip-files";
 
-test("the same seed and size give the same bytes, another seed others", async () => {
+test("the same seed and size give the same bytes, and another seed gives different bytes", async () => {
   const [one, again, other] = await Promise.all([smallDataset(1), smallDataset(1), smallDataset(2)]);
   expect(readFileSync(one).equals(readFileSync(again))).toBe(true);
   expect(readFileSync(one).equals(readFileSync(other))).toBe(false);
 });
 
-test("it has the size that was asked for, and what it says it has", async () => {
+test("the data set has the requested size and the contents that it reports", async () => {
   const path = temporary();
   const dataset = await writeDataset(path, { seed: 4, bytes: 2_000_000 });
   const files = await unzip(path);
@@ -50,7 +50,7 @@ const KINDS: readonly (readonly [string, RegExp])[] = [
   ["a table's id in another table", /"storage_id":"kg2/],
 ];
 
-test("every kind of Convex value is in it, even in the smallest", async () => {
+test("even the smallest data set contains every Convex value type", async () => {
   const files = await unzip(await smallDataset(1, 0));
   const text = [...files]
     .filter(([name]) => name.endsWith("documents.jsonl"))
@@ -59,13 +59,13 @@ test("every kind of Convex value is in it, even in the smallest", async () => {
   expect(KINDS.filter(([, pattern]) => !pattern.test(text)).map(([kind]) => kind)).toEqual([]);
 });
 
-test("without files it is a snapshot that was exported without them", async () => {
+test("without files, the data set looks like an export without file storage", async () => {
   const path = temporary();
   await writeDataset(path, { seed: 1, bytes: 10_000, fileShare: 0 });
   expect([...(await unzip(path)).keys()].filter((name) => name.startsWith("_storage"))).toEqual([]);
 });
 
-test("a float's text is the float, has a dot or an exponent, and is as ryu writes it", () => {
+test("a float's text round-trips, has a dot or an exponent, and matches ryu's format", () => {
   fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
       const text = floatText(value);

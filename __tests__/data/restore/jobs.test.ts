@@ -89,7 +89,7 @@ const allocation = (ID: string, ClientStatus: string, changes: object = {}) => (
   ...changes,
 });
 
-test("the node that a job is pinned to is read from what Nomad has, and from what this platform renders", () => {
+test("the node that a job is pinned to is read from both Nomad's job and the platform's rendered job", () => {
   expect(pinnedNode(pinned("server-2"))).toBe("server-2");
   const rendered = renderJob(postgresJob(environment, UNPINNED_IMAGES)) as unknown as {
     Job: Parameters<typeof pinnedNode>[0];
@@ -97,7 +97,7 @@ test("the node that a job is pinned to is read from what Nomad has, and from wha
   expect(pinnedNode(rendered.Job ?? rendered)).toBe("server-1");
 });
 
-test("which jobs there are", async () => {
+test("lists each job with its state and node", async () => {
   expect(await jobs.facts()).toEqual([
     { id: "gvfx-postgres", state: "running", node: "server-1" },
     { id: "gvfx-objectstore", state: "absent", node: undefined },
@@ -107,7 +107,7 @@ test("which jobs there are", async () => {
   ]);
 });
 
-test("a stop is over when no allocation is left, and a job that goes on running is said", async () => {
+test("a stop ends when no allocation is left, and a job that keeps running is reported", async () => {
   allocations = [[allocation("a1", "running", { DesiredStatus: "stop" })], [allocation("a1", "complete")]];
   await jobs.stop("gvfx-postgres", Duration.seconds(30));
   expect(job?.Stop).toBe(true);
@@ -117,7 +117,7 @@ test("a stop is over when no allocation is left, and a job that goes on running 
   );
 });
 
-test("runs of the backup that are under way are stopped, and those that have ended are left", async () => {
+test("backup runs in progress are stopped, and finished ones are left alone", async () => {
   listed = [
     { ID: "gvfx-backup/periodic-1", Status: "dead" },
     { ID: "gvfx-backup/periodic-2", Status: "running" },
@@ -144,7 +144,7 @@ test("a stopped backup is waited for while it copies, and not for its report", a
   expect(await jobs.stopBackups(Duration.ms(10))).toEqual(["gvfx-backup/periodic-2"]);
 });
 
-test("an allocation of a node that is gone does not keep a stop waiting", async () => {
+test("a stop does not wait for an allocation on a lost node", async () => {
   allocations = [[allocation("a1", "unknown", { DesiredStatus: "stop" })]];
   await jobs.stop("gvfx-worker", Duration.ms(10));
 });

@@ -105,7 +105,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
     expect(readFileSync(at("reads"), "utf8").trim().split("\n")).toHaveLength(1);
   });
 
-  test("a wrong key is named", () => {
+  test("a wrong key is reported", () => {
     const result = runScript(dumpScript(repository("another key"), latest));
     expect(result).toMatchObject({ status: 1, stderr: expect.stringContaining("BACKUP_KEY") });
   });

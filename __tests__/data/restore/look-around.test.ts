@@ -29,7 +29,7 @@ function nomad(...failures: readonly string[]) {
   return { counted, jobs: () => jobs };
 }
 
-test("while Nomad's servers turn to a leader that is gone, they are asked again", async () => {
+test("requests are retried while Nomad's servers forward them to a lost leader", async () => {
   const electing = nomad(
     "rpc error: EOF",
     "rpc error: failed to get conn: dial tcp 100.127.0.11:4647: no route to host",
@@ -38,7 +38,7 @@ test("while Nomad's servers turn to a leader that is gone, they are asked again"
   expect(electing.counted.asked).toBe(3);
 });
 
-test("what another question would not change is said at once", async () => {
+test("an error that a retry cannot fix is reported at once", async () => {
   for (const said of [
     "rpc error: Permission denied",
     "rpc error: ACL token not found",
@@ -51,7 +51,7 @@ test("what another question would not change is said at once", async () => {
   }
 });
 
-test("an election that does not end is waited for no longer than one takes, and an interrupt ends the waiting", async () => {
+test("the wait for a leader is limited to the duration of an election, and an interrupt ends it", async () => {
   const leaderless = nomad(...Array<string>(100).fill("rpc error: EOF"));
   expect(await inspectJobs(leaderless, undefined, SOON)).toEqual({
     unknown: expect.stringContaining("rpc error: EOF"),
@@ -62,7 +62,7 @@ test("an election that does not end is waited for no longer than one takes, and 
   expect(interrupted.counted.asked).toBe(1);
 });
 
-test("the lab without its data node is restored from the backups on the node that is left, and what trades is stopped", () => {
+test("a lab without its data node is restored from the remaining node's backups, and the trading jobs are stopped", () => {
   const env = variantOfLab("lab-without-server-1");
   expect([env.name, env.dataPlane.node, env.dataPlane.initializeEmptyVolumes]).toEqual(["lab", "server-2", false]);
   const nodes = [{ name: "server-1", silent: "connection refused" }, node("server-2")];

@@ -34,11 +34,11 @@ describe("--to", () => {
     "2026-11-26 03:00 UTC+7",
     "2026-11-26 03:00+25:00",
     "2026-11-26 03:00 PM UTC",
-  ])("refuses %j for its zone", (text) =>
+  ])("refuses %j because of its time zone", (text) =>
     expect(() => parseRecoveryTime(text, NOW)).toThrow(problem("no-time-zone", { text })),
   );
 
-  test.each([...IMPOSSIBLE, "2h", "1795651200", "26.11.2026 03:00Z"])("refuses %j as no time", (text) => {
+  test.each([...IMPOSSIBLE, "2h", "1795651200", "26.11.2026 03:00Z"])("refuses %j as an invalid time", (text) => {
     expect(() => parseRecoveryTime(text, NOW)).toThrow(problem("no-time", { text }));
   });
 

@@ -52,7 +52,7 @@ describe("commands", () => {
   });
 
   test.each(changing)(
-    "%s is refused while another run has its turn, and is told whose it is",
+    "%s is refused while another run holds the mutex, and names the holder",
     async (_name, command, scene) => {
       turnOf(DEAD);
       await nodes.restores(scene, command);
@@ -67,7 +67,7 @@ describe("commands", () => {
   );
 
   test.each(changing)(
-    "%s takes over from a run that is dead, removes what that one left running, and ends its own turn",
+    "%s takes over from a dead run, removes what that run left running, and releases the mutex",
     async (_name, command) => {
       turnOf(DEAD);
       nodes.container("gvfx-restore-postgres-7", DEAD);
@@ -77,7 +77,7 @@ describe("commands", () => {
     },
   );
 
-  test("another run than the one that is said to be dead is not taken over, and no path is", async () => {
+  test("--take-over refuses any run but the holder, and refuses a path", async () => {
     turnOf(DEAD);
     expect(await nodes.gvfx("restore", ...IN_PLACE, "--take-over", newId())).toMatchObject({
       code: 1,
@@ -93,13 +93,13 @@ describe("commands", () => {
     expect(nodes.calls).toEqual([]);
   });
 
-  test("a turn that is neither ended nor anybody's is refused with what mends it", async () => {
+  test("a mutex that has no holder but was not released is refused with a fix", async () => {
     mkdirSync(nodes.at(OWNER));
     await nodes.restores("a turn that is nobody's", IN_PLACE);
     expect(nodes.calls).toEqual([]);
   });
 
-  test("the turn is this machine's while it lasts, and ends when the work fails too", async () => {
+  test("the mutex names this machine while it is held, and is released even when the work fails", async () => {
     let seen: readonly string[] = [];
     meanwhile = () => (seen = turn().map((run) => `${run} ${readFileSync(nodes.at(OWNER, run), "utf8")}`));
     expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({ code: 0 });
@@ -118,7 +118,7 @@ describe("commands", () => {
     ["a restore in place", IN_PLACE],
     ["an undo", UNDO],
   ])(
-    "%s that was taken over renames and starts nothing more, and leaves the other its turn",
+    "%s that was taken over renames and starts nothing more, and leaves the mutex to the other run",
     async (_name, command) => {
       const other = newId();
       meanwhile = (job) => job === "gvfx-postgres" && renameSync(nodes.at(OWNER, turn()[0]), nodes.at(OWNER, other));
@@ -139,7 +139,7 @@ describe("scripts", () => {
   test.each([
     ["of many that begin at once", undefined],
     ["of many that take over at once", DEAD],
-  ])("%s one has its turn, and the others learn whose it is", async (_name, dead) => {
+  ])("%s, one gets the mutex and the others learn who holds it", async (_name, dead) => {
     if (dead !== undefined) turnOf(dead);
     const runs = Array.from({ length: 12 }, () => run(dead));
     const answers = await Promise.all(runs.map((each) => nodes.sh(ownScript(each, "here 2026-11-26T12:00:00.000Z"))));
@@ -150,7 +150,7 @@ describe("scripts", () => {
       expect([winners[0].id, undefined, dead]).toContain(parseOwner(lines)?.run);
   });
 
-  test("the end of a turn that was taken over leaves the other's, and a folder that cannot be made is said", async () => {
+  test("a run that was taken over does not release the other's mutex, and a folder that cannot be created is reported", async () => {
     const [first, second] = [run(), run()];
     await nodes.sh(ownScript(first, "here now"));
     await nodes.sh(ownScript({ ...second, takenOver: first.id }, "there later"));
@@ -169,7 +169,7 @@ describe("scripts", () => {
     ).toMatchObject({ status: 1, complaint: expect.stringContaining(OWNER) });
   });
 
-  test("what is cleaned up is the run's own and that of the one it took over; another's containers and secrets stay", async () => {
+  test("cleanup covers the run itself and the run it took over; other runs' containers and secrets stay", async () => {
     const [mine, taken, other] = [newId(), newId(), newId()];
     const secrets = [mine, taken, other].map((id) => `/dev/shm/gvfx-restore.${id}.abcdef`);
     try {

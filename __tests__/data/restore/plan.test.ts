@@ -10,7 +10,7 @@ const problems = (planned: Planned): string =>
 const OTHER = { run: "aaaaaaaaaaaa", host: "laptop", since: "2026-11-26T02:00:00.000Z" };
 const BESIDE = ["fetch", "check-files", "prove-database", "load-objects", "prove-references", "mark-proven"];
 
-test("beside: proven and left there, with the command that puts it in place", () => {
+test("beside: the data is verified and left there, with the command that puts it in place", () => {
   const planned = planRestore(facts({ jobs: undefined }), request());
   expect(kinds(planned)).toEqual(BESIDE);
   expect(planned).toMatchObject({
@@ -25,7 +25,7 @@ test("beside: proven and left there, with the command that puts it in place", ()
   });
 });
 
-test("a rehearsal removes what it proved; images that are missing are pulled first", () => {
+test("a rehearsal removes the data it verified; missing images are pulled first", () => {
   expect(
     kinds(
       planRestore(
@@ -36,7 +36,7 @@ test("a rehearsal removes what it proved; images that are missing are pulled fir
   ).toEqual(["pull", ...BESIDE, "remove"]);
 });
 
-test("in place: everything is proven before a job is stopped, and Postgres is stopped last and started first", () => {
+test("in place: everything is verified before a job is stopped, and Postgres is stopped last and started first", () => {
   const planned = planRestore(facts(), request({ mode: "in-place" }));
   expect(kinds(planned)).toEqual([...BESIDE, "stop-backups", "stop-jobs", "prove-idle", "swap", "start-jobs"]);
   expect(planned).toMatchObject({
@@ -54,7 +54,7 @@ test("in place: everything is proven before a job is stopped, and Postgres is st
   });
 });
 
-test("what was restored and proven before is put in place as it is: a restore that broke off goes on", () => {
+test("data that was already restored and verified is put in place unchanged, so an interrupted restore resumes", () => {
   const nodes = [
     node("server-1", {
       restored: [{ path: FOLDER, shortId: "01234567", state: "proven", begun: false }],
@@ -74,7 +74,7 @@ test("what was restored and proven before is put in place as it is: a restore th
   );
 });
 
-test("a dead run's turn is taken over; on another node than the target it is in nobody's way", () => {
+test("a dead run's mutex is taken over; on a node other than the target it blocks nothing", () => {
   expect(
     kinds(
       planRestore(
@@ -88,7 +88,7 @@ test("a dead run's turn is taken over; on another node than the target it is in 
   ).toEqual(BESIDE);
 });
 
-test("the way of the files: on one node, through this machine, from S3", () => {
+test("files are transferred on the same node, through this machine, or from S3", () => {
   const way = (changes: Partial<RestoreRequest>) =>
     (planRestore(facts(), request(changes)) as { plan: { steps: readonly RestoreStep[] } }).plan.steps[0];
   expect(way({})).toMatchObject({ way: "stream" });
@@ -96,7 +96,7 @@ test("the way of the files: on one node, through this machine, from S3", () => {
   expect(way({ from: { kind: "s3" } })).toMatchObject({ way: "s3" });
 });
 
-test("the data node is gone: jobs pinned to it are left alone, and the next step is a deploy", () => {
+test("after the loss of the data node, jobs pinned to it are left alone, and the next step is a deploy", () => {
   const gone = facts({
     dataNode: "server-2",
     nodes: [{ name: "server-1", silent: "no route to host" }, node("server-2")],
@@ -238,7 +238,7 @@ test.each(refusals)("refused: %s", (_name, changed, wanted, message) => {
   expect(problems(planRestore(facts(changed), request(wanted)))).toMatch(new RegExp(message.source, "s"));
 });
 
-test("all that is in the way is said at once", () => {
+test("all blockers are reported at once", () => {
   const bad = facts({
     nodes: [node("server-1", { freeBytes: 0, missingPrograms: ["tar"] }), node("server-2", { hasRepository: false })],
     jobs: { unknown: "no token" },
@@ -246,7 +246,7 @@ test("all that is in the way is said at once", () => {
   expect((planRestore(bad, request({ mode: "in-place" })) as { problems: unknown[] }).problems).toHaveLength(4);
 });
 
-test("for any facts, jobs stop only after the proof, data-plane jobs start again, trading jobs do not, and only a rehearsal removes", () => {
+test("for any facts, jobs stop only after verification, data-plane jobs start again, trading jobs do not, and only a rehearsal removes data", () => {
   const silent = fc.constant("no answer");
   const anyNode = (name: string) =>
     fc.oneof(

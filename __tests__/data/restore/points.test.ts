@@ -93,7 +93,7 @@ test.each<[string, Catalog, string]>([
   expect(describePoint(choose({}, catalog))).toBe(expected);
 });
 
-test("where two histories overlap, the later one is meant, and --snapshot reaches the other", () => {
+test("where two histories overlap, the later one is chosen, and --snapshot selects the other", () => {
   const catalog = listing([base("a", "s1", 0), base("b", "s2", 40)], live("s1", "a", 50), live("s2", "b", 70));
   expect(describePoint(choose({ to: minute(45) }, catalog))).toBe("b+live@45");
   expect(describePoint(choose({ to: minute(45), snapshot: "aaaa" }, catalog))).toBe("a+live@45");
@@ -114,7 +114,7 @@ test.each<PointSelector>([
   expect(() => choose(selector)).toThrow(/2026-11-26T01:40:00Z to 2026-11-26T02:30:00Z\nFix: /);
 });
 
-test("a backup that is not there is refused with those that are", () => {
+test("an unknown backup is refused with a list of the existing ones", () => {
   const extent = { oldest: CATALOG.bases[3], newest: CATALOG.bases[0] };
   expect(() => choose({ at: minute(9) })).toThrow(problem("no-backup-so-old", extent));
   expect(() => choose({ snapshot: "ffff" })).toThrow(problem("no-such-backup", { snapshot: "ffff", ...extent }));

@@ -26,7 +26,7 @@ const run = (world: OperationsDouble, mode: RestoreMode, signal?: AbortSignal, b
     gvfx: "gvfx",
   });
 
-test("in place: proven, swapped between stop and start, with what was found in the report", async () => {
+test("in place: the data is verified, then swapped between stop and start, and the report has the findings", async () => {
   const world = new OperationsDouble();
   const execution = await run(world, "in-place");
   expect(execution).toMatchObject({
@@ -58,7 +58,7 @@ test("in place: proven, swapped between stop and start, with what was found in t
   expect(formatReport(report, ["x.json"])).toMatch(/01234567.*10 min 0 s.*bingx_trades +7 +bb.*x\.json$/s);
 });
 
-test("a rehearsal of a backup that is older than its interval explains is late", async () => {
+test("a rehearsal is late when the backup is older than its interval allows", async () => {
   const execution = await run(new OperationsDouble(), "rehearse");
   const at = (time: string) => restoreReport(env, plan("rehearse"), execution, new Date(time), new Date(time));
   expect(isLate(at("2026-11-26T03:16:30Z"))).toBe(false);
@@ -118,7 +118,7 @@ const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[
     /k1.*_storage.*\b6\b.*convex-files\/u-1.*\b5\b/,
   ],
 ];
-test.each(defects)("not proven: %s", async (_name, changes, message) => {
+test.each(defects)("verification fails: %s", async (_name, changes, message) => {
   const world = new OperationsDouble(changes);
   const execution = await run(world, "in-place");
   expect(execution.outcome).toBe("not-proven");
@@ -128,7 +128,7 @@ test.each(defects)("not proven: %s", async (_name, changes, message) => {
   expect(world.done).not.toContain("mark-proven");
 });
 
-test("a volume that is still in use is not renamed, and the data plane runs again on its data as it was", async () => {
+test("a volume that is still in use is not renamed, and the data plane restarts on its unchanged data", async () => {
   const world = new OperationsDouble({ volumeUsers: async () => ["gvfx-postgres container x"] });
   const execution = await run(world, "in-place");
   expect(execution).toMatchObject({ outcome: "failed", halfDone: false, error: expect.stringMatching(/container x/) });
@@ -138,7 +138,7 @@ test("a volume that is still in use is not renamed, and the data plane runs agai
   expect((await run(stuck, "in-place")).next.join("\n")).toMatch(/data restore --start/);
 });
 
-test("a failure in any step says what is left, never swaps under a running server, and leaves nothing of a rehearsal", async () => {
+test("a failure in any step reports what remains, never swaps under a running server, and leaves nothing of a rehearsal", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.constantFrom("beside" as const, "in-place" as const, "rehearse" as const),
@@ -173,13 +173,13 @@ test("a resumed swap that fails before its renames starts no job on the mixed da
   }
 });
 
-test("a rehearsal that could not be removed names a command for its node that keeps what was kept aside", async () => {
+test("a rehearsal whose cleanup failed prints a command for its node that preserves the retained volumes", async () => {
   expect((await run(new OperationsDouble({}, "remove"), "rehearse")).next.join("\n")).toMatch(
     /data restore --discard-old --beside --to server-2 --confirm production/,
   );
 });
 
-test("an interrupt before the swap ends it; one after the stop of the jobs does not keep the data plane down", async () => {
+test("an interrupt before the swap ends the restore; an interrupt after the jobs stop does not leave the data plane down", async () => {
   const stop = new AbortController();
   const early = new OperationsDouble({ proveDatabase: async () => (stop.abort(), FINGERPRINT) });
   expect(await run(early, "in-place", stop.signal)).toMatchObject({ outcome: "interrupted" });

@@ -44,10 +44,10 @@ const told = (text: string, files = FILES) => ({
   },
 });
 
-describe("files of Postgres", () => {
+describe("Postgres files", () => {
   const text = backupManifest();
 
-  test("as the manifests say: nothing to say; WAL and what is written after the manifest are in none", () => {
+  test("pass when they match the manifests, which list neither WAL nor files written later", () => {
     expect(postgresProblems(text, found(), told(text))).toEqual([]);
     const more = [
       ...FILES,
@@ -73,7 +73,7 @@ describe("files of Postgres", () => {
     expect(changed(() => [...change()])).toMatch(message),
   );
 
-  test("a manifest that was changed, one without strong checksums, one that is none", () => {
+  test("a modified manifest, one without strong checksums and an invalid one are refused", () => {
     const tampered = text.replace(sha256("one"), sha256("two"));
     expect(postgresProblems(tampered, found([{ path: "base/1/1", content: "two" }, FILES[1]]), told(text))).toEqual([
       expect.stringMatching(new RegExp(`${sha256(tampered)}.*${sha256(text)}`)),
@@ -84,7 +84,7 @@ describe("files of Postgres", () => {
     expect(() => manifestAlgorithm("{}")).toThrow(problem("no-postgres-manifest"));
   });
 
-  test("a link is no file", () => {
+  test("a link does not count as a file", () => {
     expect(postgresProblems(text, { ...found(), others: ["pg_tblspc/16384"] }, told(text)).join("\n")).toContain(
       "pg_tblspc/16384",
     );
@@ -111,7 +111,7 @@ describe("objects", () => {
     others: [],
   });
 
-  test("as the inventory and the manifest say: nothing to say", () => {
+  test("pass when they match the inventory and the manifest", () => {
     expect(inventoryProblems(inventory, buckets)).toEqual([]);
     expect(
       objectProblems(
@@ -148,7 +148,7 @@ describe("objects", () => {
     expect(() => parseInventory([lines[0], '{"bucket":1}'])).toThrow(/objects\.jsonl line 2/);
   });
 
-  test("a row finds its object by the end of the key, with size and hash; a package by the key alone", () => {
+  test("a row is matched to its object by key suffix, size and hash; a package by key alone", () => {
     const reference = (changes: Partial<ObjectReference>): ObjectReference => ({
       table: "_storage",
       id: "k",
@@ -182,7 +182,7 @@ describe("objects", () => {
   });
 });
 
-test("a fingerprint is read: sizes and hashes as either layout writes them", () => {
+test("a fingerprint is parsed, with sizes and hashes in either layout", () => {
   const base64 = createHash("sha256").update("one").digest("base64");
   const line = (value: object): string => JSON.stringify(value);
   const fingerprint = parseFingerprint([
@@ -218,7 +218,7 @@ test("a fingerprint is read: sizes and hashes as either layout writes them", () 
   expect(() => parseFingerprint([])).toThrow(problem("no-fingerprint"));
 });
 
-test("a node's answer, the manifests of several points, and hashes are read", () => {
+test("a node's output, the manifests of several points, and hashes are parsed", () => {
   const look = parseNodeFacts("server-1", "/srv/gvfx", [
     "missing docker",
     "free 1000",
@@ -281,7 +281,7 @@ test("a node's answer, the manifests of several points, and hashes are read", ()
   });
 });
 
-test("a secret is in no script's text as it is, and a value with a line end is refused", () => {
+test("no script contains a secret verbatim, and a value with a newline is refused", () => {
   expect(script("true", { key: "GVFX_END_OF_SECRET\nrm -rf /" })).not.toMatch(/rm -rf \/\n/);
   expect(() => envFile({ MINIO_ROOT_PASSWORD: "a\nB=c" })).toThrow(/MINIO_ROOT_PASSWORD/);
 });

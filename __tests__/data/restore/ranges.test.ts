@@ -3,7 +3,7 @@ import { formatRange, recoverableRanges, type Catalog } from "../../../scripts/d
 import { problem } from "../../command/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
 
-test("backups are the platform's own, newest first, whatever their time zone", () => {
+test("lists only the platform's backups, newest first, whatever their time zone", () => {
   const { bases } = listing([
     snapshot("a", 120.5),
     { ...snapshot("b", 0), time: "2026-11-26T03:00:00+01:00" },
@@ -15,7 +15,7 @@ test("backups are the platform's own, newest first, whatever their time zone", (
   expect(bases.map((each) => each.id)).toEqual(["c", "a", "b"].map(id));
 });
 
-test("output that is no list is never taken for an empty repository", () => {
+test("output that is not a list is never treated as an empty repository", () => {
   const parse = (...lines: string[]) => parseListing(lines, "server-2", "gvfx");
   expect(parse("snapshots null").bases).toEqual([]);
   for (const lines of [[], ["snapshots Fatal: no"], ['snapshots [{"id":"xyz","time":"","hostname":""}]']])

@@ -16,7 +16,7 @@ afterEach(() => nodes.remove());
 
 const IN_PLACE = ["--in-place", "--snapshot", "01234567", "--confirm", "production"];
 
-test("what was proven is put in place without the repository, its key or MinIO's", async () => {
+test("verified data is put in place without the repository, its key or MinIO's key", async () => {
   expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({
     code: 0,
     complained: "",
@@ -32,7 +32,7 @@ test("what was proven is put in place without the repository, its key or MinIO's
   expect(nodes.calls.slice(-3)).toEqual(["start gvfx-postgres", "start gvfx-objectstore", "start gvfx-convex"]);
 });
 
-test("a swap that broke off goes on without the repository too", async () => {
+test("an interrupted swap also resumes without the repository", async () => {
   writeFileSync(nodes.at("gvfx-restore-01234567/stamp"), "T1\n");
   expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({ code: 0, complained: "" });
   expect(existsSync(nodes.at("gvfx-postgres.before-restore-T1/old"))).toBe(true);
@@ -42,7 +42,7 @@ test.each([
   ["the newest without a repository", []],
   ["one of a moment without a repository", ["--at", "2026-11-26T03:30Z"]],
   ["fewer digits than a command prints, without a repository", ["--snapshot", "0123456"]],
-])("%s is not known: the refusal names what needs none", async (scene, which) => {
+])("%s cannot be resolved, and the refusal names the option that needs no repository", async (scene, which) => {
   await nodes.restores(scene, ["--in-place", ...which, "--confirm", "production"]);
   expect(nodes.calls).toEqual([]);
   expect(existsSync(nodes.at("gvfx-postgres/old"))).toBe(true);
@@ -63,13 +63,13 @@ test.each([
   ],
   ["whose manifest cannot be read", () => writeFileSync(nodes.at("gvfx-restore-01234567/backup/manifest.json"), "{}")],
   ["that is not proven", () => writeFileSync(nodes.at("gvfx-restore-01234567/gvfx-restore"), "unfinished\n")],
-])("a folder %s is not put in place by it", async (_name, damage) => {
+])("a folder %s is not put in place without the repository", async (_name, damage) => {
   damage();
   await nodes.restores("neither a repository nor a record", IN_PLACE);
   expect(nodes.calls).toEqual([]);
 });
 
-test("a record is what was written, and the one that is meant is found by the digits that commands print", () => {
+test("a record reads back as written, and is selected by the id prefix that commands print", () => {
   const record: RestoreRecord = { point: POINT, from: { kind: "s3" }, manifest: manifest() };
   const base64 = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64");
   expect(

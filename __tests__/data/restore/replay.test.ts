@@ -73,7 +73,7 @@ describe("mirrored objects", () => {
     ]);
   });
 
-  test("one that is missing, changed, undescribed or outside its bucket fails the verification", () => {
+  test("an object that is missing, changed, undescribed or outside its bucket fails the verification", () => {
     const { lines, files } = version(0, "a");
     expect(() => choose({ lines, files: [files[0]] })).toThrow(/convex-files\/i\/a is missing/);
     expect(() => choose({ lines, files: [files[0], { ...files[1], hash: "f" }] })).toThrow(/SHA-256 f,/);

@@ -182,7 +182,7 @@ const root = (node: string): string => join(folder, node);
     await restores("no such backup", ["--snapshot", "ffff"], id);
   });
 
-  test("a rehearsal proves every count and hash where the backups are, and leaves nothing", async () => {
+  test("a rehearsal verifies every count and hash on the backup node, and leaves nothing behind", async () => {
     mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
     const id = store();
     const { code, said, complained } = await gvfx("restore", "--rehearse", "--json");
@@ -207,7 +207,7 @@ const root = (node: string): string => join(folder, node);
     ).toEqual(["rehearse.json", "rehearse.txt"]);
   });
 
-  test("beside on the other node, then in place, back again, and what was kept discarded", async () => {
+  test("restores beside on the other node, then in place, undoes that, and discards the retained volumes", async () => {
     mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
     const id = store();
     for (const volume of ["gvfx-postgres", "gvfx-objectstore"]) {
@@ -293,7 +293,7 @@ const root = (node: string): string => join(folder, node);
     expect(readFileSync(join(root("server-1"), "gvfx-objectstore/old"), "utf8")).toBe("old data");
   });
 
-  describe("a swap that broke off", () => {
+  describe("an interrupted swap", () => {
     const at = (...path: string[]): string => join(root("server-1"), ...path);
     // Simulates a kill after the first volume: Postgres has the restored data, and the object store the old data.
     beforeEach(() => {
@@ -310,14 +310,14 @@ const root = (node: string): string => join(folder, node);
       writeFileSync(at("gvfx-restore-01234567/stamp"), "T1\n");
     });
 
-    test("nothing is started on the mixture, and nothing of it is discarded", async () => {
+    test("starts nothing on the mixed data, and discards none of it", async () => {
       await restores("started half in place", ["--start"]);
       expect(running).toEqual([]);
       await restores("discarded half in place", DISCARD);
       expect(existsSync(at("gvfx-postgres.before-restore-T1/old"))).toBe(true);
     });
 
-    test("it is undone, and what it had put in place is proven beside again", async () => {
+    test("is undone, and the data it had put in place becomes a verified folder again", async () => {
       expect(await gvfx("restore", ...UNDO)).toMatchObject({ code: 0, complained: "" });
       expect([
         existsSync(at("gvfx-postgres/old")),
@@ -327,7 +327,7 @@ const root = (node: string): string => join(folder, node);
       ]).toEqual([true, true, true, false]);
     });
 
-    test("another restore is refused while it is half in place", async () => {
+    test("blocks another restore while it is half done", async () => {
       mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
       store();
       await restores("another one half in place", ["--in-place", "--confirm", "production"]);
@@ -376,7 +376,7 @@ const root = (node: string): string => join(folder, node);
       return gvfx("restore", "--rehearse", "--json");
     }
 
-    test("a byte of Postgres that is not what the server sent", async () => {
+    test("a Postgres byte that differs from what the server sent", async () => {
       const { code, said } = await rehearseWith(
         "postgres/global/pg_control",
         (content) => Buffer.concat([content.subarray(0, -1), Buffer.from([content.at(-1)! ^ 1])]),
@@ -398,7 +398,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("an object that is not the one of the inventory", async () => {
+    test("an object that differs from the inventory", async () => {
       const { code, said } = await rehearseWith(
         "objects/convex-files/instance/u-1",
         () => Buffer.from("b model"),
@@ -418,7 +418,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("another key than the repository's", async () => {
+    test("a wrong repository key", async () => {
       mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
       backup.store(join(root("server-2"), "gvfx-backup", "restic"), "another key");
       await restores("another key than the repository's", ["--rehearse"]);

@@ -45,7 +45,7 @@ function put(path: string, content = path): void {
 }
 const names = (): string[] => readdirSync(root).sort();
 
-test("a secret is there while the script runs, to the byte, and gone however it ends", () => {
+test("a secret is available byte for byte while the script runs, and is removed however it ends", () => {
   const secret = 'it\'s $HOME `id` \\ "two"';
   const seen = sh(
     script('cat "$secrets/key"; printf "\\n%s\\n" "$secrets"; stat -c %a "$secrets/key"; fail "no"', { key: secret }),
@@ -58,7 +58,7 @@ test("a secret is there while the script runs, to the byte, and gone however it 
   expect(existsSync(seen.lines[1])).toBe(false);
 });
 
-test("what is cleaned up is, and the first failure's status stays", () => {
+test("all cleanups run, and the first failure's exit status is kept", () => {
   put("left");
   expect(sh(script("exit 7", {}, `rm ${quoted(join(root, "left"))}; false`)).status).toBe(7);
   expect(names()).toEqual([]);
@@ -88,7 +88,7 @@ test("files of any name are hashed; a name that programs write differently is re
   });
 });
 
-test("a folder that no restore made is never removed, one that broke off is", () => {
+test("a folder that no restore created is never removed; an interrupted restore's folder is", () => {
   const folder = join(root, "gvfx-restore-1");
   put("gvfx-restore-1/mine");
   expect(sh(script(prepareFolder(folder)))).toMatchObject({
@@ -116,7 +116,7 @@ describe("in place", () => {
     expect(sh(markProvenScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
   });
 
-  test("proven data is arranged as the jobs have it, and its manifest and which backup it is are kept", () => {
+  test("verified data is arranged in the jobs' layout, and its manifest and backup id are kept", () => {
     expect(readFileSync(join(folder(), "gvfx-restore"), "utf8")).toBe("proven\n");
     expect(readdirSync(folder()).sort()).toEqual(["backup", "gvfx-restore", "volumes"]);
     expect(readFileSync(join(folder(), "volumes/gvfx-postgres/pgdata/PG_VERSION"), "utf8")).toBe("17\n");
@@ -126,7 +126,7 @@ describe("in place", () => {
     ]).toEqual(["{}", { id: POINT.id, time: "2026-11-26T03:00:10.000Z", from: RESTORED.from }]);
   });
 
-  test("a swap that broke off after one volume goes on with the same names; nothing is lost", () => {
+  test("a swap interrupted after one volume resumes with the same names, and nothing is lost", () => {
     // As if killed between the two renames of the first volume.
     writeFileSync(join(folder(), "stamp"), "T1\n");
     sh(`mv gvfx-postgres gvfx-postgres.before-restore-T1`);
@@ -162,7 +162,7 @@ describe("in place", () => {
     expect(existsSync(join(root, "gvfx-objectstore/new"))).toBe(true);
   });
 
-  test("a first restore that broke off between two renames is undone, wherever it was killed", () => {
+  test("a first restore that was killed between any two renames is undone", () => {
     rmSync(join(root, "gvfx-objectstore"), { recursive: true });
     mkdirSync(join(root, "gvfx-objectstore"));
     writeFileSync(join(folder(), "stamp"), "T1\n");
@@ -184,7 +184,7 @@ describe("in place", () => {
     });
   });
 
-  test("a swap without all of its volumes renames nothing, and a folder without them is never called proven", () => {
+  test("a swap with missing volumes renames nothing, and a folder with missing volumes never counts as verified", () => {
     rmSync(join(folder(), "volumes/gvfx-objectstore"), { recursive: true });
     expect(sh(swapScript(root, folder(), "T1"))).toMatchObject({
       status: 1,
@@ -200,7 +200,7 @@ describe("in place", () => {
     expect(readFileSync(join(folder(), "gvfx-restore"), "utf8")).toBe("unfinished\n");
   });
 
-  test("nothing is discarded while a swap is half done, and what was kept aside survives the removal of what is beside", () => {
+  test("nothing is discarded while a swap is half done, and retained volumes survive the removal of the restored folder", () => {
     put("gvfx-postgres.before-restore-T0/old");
     writeFileSync(join(folder(), "stamp"), "T1\n");
     expect(sh(discardScript(root))).toMatchObject({
@@ -213,7 +213,7 @@ describe("in place", () => {
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-postgres", "gvfx-postgres.before-restore-T0"]);
   });
 
-  test("an undo that broke off goes on", () => {
+  test("an interrupted undo resumes", () => {
     sh(swapScript(root, folder(), "T1"));
     writeFileSync(join(root, ".gvfx-restore-undo"), "U1 T1\n");
     sh("mv gvfx-postgres gvfx-postgres.undone-U1; mv gvfx-postgres.before-restore-T1 gvfx-postgres");
@@ -231,7 +231,7 @@ describe("in place", () => {
     expect(existsSync(join(root, "gvfx-postgres/old")) && existsSync(join(root, "gvfx-objectstore/old"))).toBe(true);
   });
 
-  test("an empty volume needs no keeping, and what is the only data is never discarded", () => {
+  test("an empty volume is not retained, and the only copy of the data is never discarded", () => {
     rmSync(join(root, "gvfx-postgres/old"));
     sh(swapScript(root, folder(), "T1"));
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-objectstore.before-restore-T1", "gvfx-postgres"]);

@@ -30,7 +30,7 @@ test("every byte arrives and is counted; the receiver's command may hold any quo
   expect(readFileSync(file).subarray(-4).toString("latin1")).toBe("\0end");
 });
 
-test("a sender that fails after all its bytes is a failure: what it sent is not whole", async () => {
+test("a sender that fails after sending all its bytes fails the transfer, because the data may be incomplete", async () => {
   await expect(stream("printf data; echo 'repository is damaged' >&2; exit 3", "cat >/dev/null")).rejects.toThrow(
     "repository is damaged",
   );
@@ -56,7 +56,7 @@ test("a receiver that fails ends the sender too", async () => {
   await expect(stream("yes", "echo 'no space left on device' >&2; exit 1")).rejects.toThrow("no space left on device");
 });
 
-test("a receiver that closes its input first and says why a moment later is heard", async () => {
+test("the error of a receiver that closes its input first and prints it a moment later is reported", async () => {
   await expect(stream("yes", "exec <&-; sleep 0.5; echo 'no space left on device' >&2; exit 1")).rejects.toThrow(
     "no space left on device",
   );
@@ -70,7 +70,7 @@ test("an interrupt ends both", async () => {
   });
 });
 
-test("without an ssh program that is said", async () => {
+test("a missing ssh program is reported", async () => {
   await expect(
     streamBetween({ from: node("a"), script: "", to: node("b"), command: "true" }, { program: join(folder, "none") }),
   ).rejects.toMatchObject({ reason: "no-ssh" });

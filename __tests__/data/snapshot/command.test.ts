@@ -56,13 +56,13 @@ async function expectSaid(command: string, args: readonly string[], scene = ""):
 }
 
 test.each(["convex-export-2026-08.zip", "streamed.zip"])(
-  "validate: %s, as a backend streams it, is sound",
+  "validate: %s, as a backend streams it, is valid",
   async (name) => {
     expect(await run("validate", join(OF_CONVEX, name))).toMatchObject({ code: 0, err: "" });
   },
 );
 
-test("validate: 0 and a table of counts for a sound file, without any environment", () =>
+test("validate: exits 0 with a table of counts for a valid file, without an environment", () =>
   expectSaid("validate", [sound]));
 
 const ticks = "set_ticks/documents.jsonl";
@@ -89,7 +89,7 @@ const CHANGES: readonly ((line: string) => string)[] = [
   (line) => line.replace(/("_creationTime":\d+)\.\d+/, "$1"),
 ];
 
-test("validate: 1, the place and what to do, for each planted defect of a line; the same as JSON", async () => {
+test("validate: exits 1 with the location and a fix for each planted defect in a line, also as JSON", async () => {
   const files = await unzip(sound);
   const [own, others] = [ticks, "set_kinds/documents.jsonl"].map((member) => linesIn(files, member));
   const lines = [
@@ -105,7 +105,7 @@ test("validate: 1, the place and what to do, for each planted defect of a line; 
   expect([code, (JSON.parse(out) as SnapshotReport).problems.length]).toEqual([1, lines.length - 1]);
 });
 
-test("validate: 1 for each planted defect of a member", async () => {
+test("validate: exits 1 for each planted defect in a zip member", async () => {
   const files = await unzip(sound);
   const [missing, shorter] = [...files.keys()].filter((name) => name.startsWith("_storage/kg2")).slice(2);
   const rows = linesIn(files, "_tables/documents.jsonl");
@@ -128,7 +128,7 @@ test("validate: 1 for each planted defect of a member", async () => {
   await expectSaid("validate", [await without("_storage")], "exported without files");
 });
 
-test("validate: 1 for a snapshot that went through a JSON tool, by a _creationTime and by its fields", async () => {
+test("validate: exits 1 for a snapshot rewritten by a JSON tool, detected by a _creationTime and by its fields", async () => {
   const path = await withLines(await unzip(sound), ticks, (lines) =>
     lines
       .map((line) => JSON.stringify(JSON.parse(line)))
@@ -137,7 +137,7 @@ test("validate: 1 for a snapshot that went through a JSON tool, by a _creationTi
   await expectSaid("validate", [path], "went through a JSON tool");
 });
 
-test("validate: 1 for the export of an older backend, and how to upgrade that", () =>
+test("validate: exits 1 for an older backend's export, and says how to upgrade", () =>
   expectSaid("validate", [join(OF_CONVEX, "convex-export-before-2026-03.zip")], "exported by an older backend"));
 
 test.each<[string, () => string | Buffer]>([
@@ -146,19 +146,19 @@ test.each<[string, () => string | Buffer]>([
   ["other bytes", () => Buffer.from("1f8b080000000000", "hex")],
   ["a truncated archive", () => readFileSync(sound).subarray(0, 12_000)],
   ["bytes behind the end", () => Buffer.concat([readFileSync(sound), Buffer.from("more")])],
-])("validate: 1 for %s", async (what, content) => {
+])("validate: exits 1 for %s", async (what, content) => {
   const path = temporary();
   writeFileSync(path, content());
   await expectSaid("validate", [path], what);
   expect(JSON.parse((await run("validate", path, "--json")).out)).toMatchObject({ path, problems: [{}] });
 });
 
-test("validate: 2 for what cannot be read", async () => {
+test("validate: exits 2 for an unreadable file", async () => {
   await expectSaid("validate", ["/nowhere.zip"], "no such file");
   await expectSaid("validate", [tmpdir()], "a folder");
 });
 
-test("diff: 0 for the same, 1 and the documents for others, 2 when there is nothing to compare with", async () => {
+test("diff: exits 0 for equal snapshots, 1 with the documents that differ, and 2 when there is nothing to compare with", async () => {
   const files = await unzip(sound);
   await expectSaid("diff", [sound, sound], "the same");
   await expectSaid("diff", [sound, await withLines(files, ticks, (lines) => lines.slice(1))]);

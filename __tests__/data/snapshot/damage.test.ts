@@ -54,7 +54,7 @@ function idle(): Set<number> {
   return set;
 }
 
-test("any changed byte is found and its place named, or is one that nobody reads", async () => {
+test("any changed byte is detected and located, unless it does not affect the contents", async () => {
   const nobodyReads = idle();
   await fc.assert(
     fc.asyncProperty(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), async (at, change) => {
@@ -82,7 +82,7 @@ test("any truncation is found", async () => {
   );
 });
 
-test("any bytes that are put in or taken out are found", async () => {
+test("any inserted or removed bytes are detected", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.nat(bytes.length - 1),
@@ -104,7 +104,7 @@ test("any bytes that are put in or taken out are found", async () => {
 const tables = ["set_kinds", "set_nested", "set_ticks"].map((name) => `${name}/documents.jsonl`);
 const anyLine = fc.tuple(fc.constantFrom(...tables), fc.nat());
 
-test("any line that comes twice is found, with both places, although the archive is sound", async () => {
+test("any duplicated line is detected with both locations, although the archive is valid", async () => {
   await fc.assert(
     fc.asyncProperty(anyLine, fc.constantFrom(...tables), async ([member, pick], target) => {
       const lines = linesIn(files, member);
@@ -122,7 +122,7 @@ test("any line that comes twice is found, with both places, although the archive
   );
 });
 
-test("any line that is taken out changes its table's count and digest, and no other's", async () => {
+test("any removed line changes the count and digest of its table only", async () => {
   await fc.assert(
     fc.asyncProperty(anyLine, async ([member, pick]) => {
       const report = await validateSnapshot(

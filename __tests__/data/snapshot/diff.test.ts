@@ -29,7 +29,7 @@ test("equal tables are read once, however many ids they have", async () => {
   expect(await bytesRead({ mostSlots: 64 })).toBe(once);
 });
 
-test("a snapshot and itself in another order have the same, files included", async () => {
+test("a snapshot equals a reordered copy of itself, files included", async () => {
   const diffs = await diffSnapshots(sound, await withLines(files, ticks, (lines) => lines.reverse()));
   expect(differing(diffs)).toEqual([]);
   expect(diffs.map(({ table }) => table)).toEqual([
@@ -95,7 +95,7 @@ test(
   TIMEOUT_MS,
 );
 
-test("one byte of a document is a change: an int64 is no float", async () => {
+test("one byte of a document is a change: an int64 differs from a float", async () => {
   const path = await withLines(files, ticks, (lines) =>
     lines.with(7, lines[7].replace(/"count":(\d+)/, '"count":$1.0')),
   );
@@ -138,7 +138,7 @@ test("a table that only one of them has is all added or all removed", async () =
   ]);
 });
 
-test("an _id that is there twice, in either, stops it: counts would lie", async () => {
+test("a duplicate _id in either snapshot stops the diff, because the counts would be wrong", async () => {
   const path = await withLines(files, ticks, (lines) => [...lines, lines[0]]);
   for (const both of [
     [sound, path],

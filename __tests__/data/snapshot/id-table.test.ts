@@ -15,7 +15,7 @@ function duplicates(ids: readonly string[]): Set<string> {
   return twice;
 }
 
-test("like a set, over as many passes as the memory makes necessary: each id is held in exactly one of them at its end", () => {
+test("acts as a set over as many passes as the memory limit requires, holding each id at the end of exactly one pass", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(1_500), { maxLength: 50 }), fc.constantFrom(16_384, 512, 64), (repeated, mostSlots) => {
       const ids = [...Array.from({ length: 600 }, (_, i) => `id${i}`), ...repeated.map((i) => `id${i}`)];
@@ -39,7 +39,7 @@ test("like a set, over as many passes as the memory makes necessary: each id is 
   );
 });
 
-test("no two of many ids share a fingerprint, nor its half", () => {
+test("no two of many ids share a fingerprint, or half of one", () => {
   const random = new Random(9);
   const seen = new Set<number>();
   const count = 50_000;

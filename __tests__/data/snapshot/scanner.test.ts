@@ -39,7 +39,7 @@ const value: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({
 })).value;
 const document = fc.dictionary(fc.stringMatching(/^[a-z][a-z0-9_]{0,8}$/), value).map((fields) => valueText(fields));
 
-test("every document that Convex can have is taken, and its _id found", () => {
+test("every valid Convex document is accepted, and its _id is found", () => {
   fc.assert(
     fc.property(
       document,
@@ -57,7 +57,7 @@ test("every document that Convex can have is taken, and its _id found", () => {
   );
 });
 
-test("a line with changed bytes is taken only if it is JSON, and refused only if it is none or the notation refuses it", () => {
+test("a mutated line is accepted only if it is JSON, and refused only if it is not JSON or violates the notation", () => {
   const changes = fc.array(
     fc.tuple(fc.nat(), fc.constantFrom(...'{}[]",:0123456789.-+eE\\u$tfn \t\n', "\u0001", "é")),
     { minLength: 1, maxLength: 3 },
@@ -82,7 +82,7 @@ test("a line with changed bytes is taken only if it is JSON, and refused only if
   );
 });
 
-test("numbers are told apart by field, however deep it is", () => {
+test("number types are tracked per field, at any depth", () => {
   const own = new DocumentScanner();
   for (const line of [
     '{"a":1,"b":{"c":[1.5,2.0,{"d":7}]},"e":-0.0}',
@@ -101,7 +101,7 @@ test("numbers are told apart by field, however deep it is", () => {
   ]);
 });
 
-test("Convex's own notation of special values is taken", () => {
+test("Convex's notation for special values is accepted", () => {
   expect(
     scan(
       '{"a":{"$float":"AAAAAAAA+H8="},"b":{"$bytes":""},"c":{"$integer":"//////////8="},"d":{"$float":"AAAAAAAAAIA="}}',

@@ -28,7 +28,7 @@ async function check(checkers: Checkers, blocks: readonly Buffer[]): Promise<unk
   }
 }
 
-test("threads find what one finds, block by block, and begin anew after the sums were taken", async () => {
+test("several threads find the same as one, block by block, and reset after the totals are read", async () => {
   const files = await unzip(await smallDataset(2));
   const blocks = ["set_kinds", "set_nested", "set_ticks"].map((table) => files.get(`${table}/documents.jsonl`)!);
   blocks.push(Buffer.from('{"_id":"x"}\nno\n'));
@@ -37,7 +37,7 @@ test("threads find what one finds, block by block, and begin anew after the sums
   expect(await check(new ThreadCheckers(2), blocks)).toEqual(own);
 });
 
-test("a thread that ends early is an error, not a wait without end", async () => {
+test("a thread that ends early causes an error instead of a hang", async () => {
   const checkers = new ThreadCheckers(1);
   await checkers.close();
   await expect(checkers.totals()).rejects.toThrow(problem("thread-ended"));

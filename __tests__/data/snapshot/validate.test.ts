@@ -11,7 +11,7 @@ beforeAll(async () => {
 });
 const ticks = "set_ticks/documents.jsonl";
 
-test("a sound snapshot has no problem, and its counts, sizes and hash are reported", async () => {
+test("a valid snapshot has no problems, and its counts, sizes and hash are reported", async () => {
   const report = await validateSnapshot(sound);
   expect(report.problems).toEqual([]);
   expect(report.tables.map(({ name, documents }) => [name, documents])).toEqual(
@@ -25,7 +25,7 @@ test("a sound snapshot has no problem, and its counts, sizes and hash are report
   expect(report.sha256).toBe(createHash("sha256").update(readFileSync(sound)).digest("hex"));
 });
 
-test("digests do not depend on the order of documents, and do on each of them", async () => {
+test("digests depend on every document, but not on their order", async () => {
   const digest = async (path: string): Promise<string> =>
     (await validateSnapshot(path)).tables.find(({ name }) => name === "set_ticks")!.digest;
   const own = await digest(sound);
@@ -35,7 +35,7 @@ test("digests do not depend on the order of documents, and do on each of them", 
   ).not.toBe(own);
 });
 
-test("a snapshot that went through a JSON tool is refused by its fields, unless the app writes them so", async () => {
+test("a snapshot rewritten by a JSON tool is refused because of its fields, unless the app writes them that way", async () => {
   const path = await withLines(files, ticks, (lines) =>
     lines
       .map((line) => JSON.stringify(JSON.parse(line)))
@@ -47,14 +47,14 @@ test("a snapshot that went through a JSON tool is refused by its fields, unless 
   expect((await validateSnapshot(path, { acceptMixedNumbers: true })).problems).toEqual([]);
 });
 
-test("without files is well when it is asked for", async () => {
+test("a snapshot without files is valid when files are not required", async () => {
   const report = await validateSnapshot(await zip([...files].filter(([name]) => !name.startsWith("_storage/"))), {
     filesRequired: false,
   });
   expect(report).toMatchObject({ problems: [], files: undefined });
 });
 
-test("all problems come at once, the tenth of a kind stands for the rest", async () => {
+test("all problems are reported at once, and the tenth of a kind represents the rest", async () => {
   const damaged = new Map(files);
   damaged.set(
     ticks,
@@ -71,6 +71,6 @@ test("all problems come at once, the tenth of a kind stands for the rest", async
   expect(report.problems.map(({ place }) => place)).toContain("set_nested/generated_schema.jsonl");
 });
 
-test("an interrupt ends it", async () => {
+test("an interrupt ends the validation", async () => {
   await expect(validateSnapshot(sound, { signal: AbortSignal.abort() })).rejects.toThrow(/abort/i);
 });

@@ -6,13 +6,13 @@ import { startApi } from "./api-double";
 const market = { market: { candles: [{ close: 1 }], lastPrice: 2 } };
 const DECIDE = "/agents/gold-rl-agent/runs/run-1/decisions";
 
-describe("who may ask", () => {
-  test.each(["/health", "/metrics"])("%s answers everybody", async (path) => {
+describe("authentication", () => {
+  test.each(["/health", "/metrics"])("%s needs no token", async (path) => {
     expect((await startApi().call("GET", path, { headers: { authorization: "" } })).status).toBe(200);
   });
 
   test.each(["/ops/alerts", "/data-sources/status", "/lab/requests", "/no/such/path"])(
-    "%s wants the token",
+    "%s requires the token",
     async (path) => {
       for (const authorization of ["", "Bearer wrong", "Basic token"])
         expect(await startApi().call("GET", path, { headers: { authorization } })).toMatchObject({
@@ -22,15 +22,15 @@ describe("who may ask", () => {
     },
   );
 
-  test("without API_TOKEN everybody may, as in the app", async () => {
+  test("without API_TOKEN no token is required, as in the app", async () => {
     expect(
       (await startApi({ API_TOKEN: undefined }).call("GET", "/ops/alerts", { headers: { authorization: "" } })).status,
     ).toBe(200);
   });
 });
 
-describe("what it is", () => {
-  test("every answer says that it is a double, and of which version", async () => {
+describe("identification", () => {
+  test("every response identifies the double and its version", async () => {
     const { call } = startApi();
     for (const path of ["/health", "/metrics", "/ops/alerts", "/no/such/path"]) {
       const { headers } = await call("GET", path);
@@ -38,7 +38,7 @@ describe("what it is", () => {
     }
   });
 
-  test("a call of the app that it does not do is a 501, any other a 404", async () => {
+  test("an app route that the double lacks returns 501, and any other route 404", async () => {
     const { call } = startApi();
     expect((await call("POST", "/ops/learning/run")).status).toBe(501);
     expect((await call("POST", "/no/such/path")).status).toBe(404);
@@ -104,7 +104,7 @@ describe("reads", () => {
     expect((await call("GET", "/ops/gaps/health?pair=NO-SUCH")).body).toEqual({ error: "Invalid pair" });
   });
 
-  test("sources: fresh ones, stale ones, and ok for what nobody ever saw", async () => {
+  test("sources are ok when fresh or never seen, and stale otherwise", async () => {
     const { call, store } = startApi();
     const seen = (source_type: string, ageMs: number) => ({
       pair: "BTC-USDT",
@@ -121,7 +121,7 @@ describe("reads", () => {
 });
 
 describe("orders", () => {
-  test("a decision is one order at the exchange, under the client order id that the answer names", async () => {
+  test("a decision places one order at the exchange, under the client order id in the response", async () => {
     const { call, store, exchange } = startApi();
     const { status, body } = await call("POST", DECIDE, { body: market });
     expect(status).toBe(200);
@@ -143,7 +143,7 @@ describe("orders", () => {
     expect(exchange.ids.report().duplicates).toMatchObject([{ id: "one", count: 2 }]);
   });
 
-  test("the kill switch stops decisions, and lets what is open be closed", async () => {
+  test("the kill switch blocks decisions, but lets open positions be closed", async () => {
     const { call, exchange } = startApi();
     const { body } = await call("POST", DECIDE, { body: market });
     expect((await call("POST", "/agents/a/kill-switch", { body: { enabled: true, reason: "drill" } })).body).toEqual({
@@ -159,7 +159,7 @@ describe("orders", () => {
     expect(exchange.orders.report().received).toBe(2);
   });
 
-  test("without keys of the exchange no order is sent, and the trade is written as rejected", async () => {
+  test("without exchange keys no order is sent, and the trade is recorded as rejected", async () => {
     const { call, store, exchange } = startApi({ BINGX_API_KEY: undefined });
     expect(await call("POST", DECIDE, { body: market })).toMatchObject({
       status: 500,
@@ -169,7 +169,7 @@ describe("orders", () => {
     expect(store.table("trades")).toMatchObject([{ status: "rejected" }]);
   });
 
-  test("reconciling settles an order whose answer was lost", async () => {
+  test("reconciling settles an order whose response was lost", async () => {
     const { call, store } = startApi();
     await call("POST", DECIDE, { body: market });
     Object.assign(store.table("trade_executions")[0], {
@@ -183,7 +183,7 @@ describe("orders", () => {
 });
 
 describe("backfills", () => {
-  test("answers when everything is written, in bounded batches", async () => {
+  test("respond once everything is written, in bounded batches", async () => {
     const { call, store } = startApi();
     const { status, body } = await call("POST", "/ingestion/bingx/backfill", {
       body: { pairs: ["btc-usdt"], max_batches: 2 },
@@ -199,7 +199,7 @@ describe("backfills", () => {
     );
   });
 
-  test("another one under way: nothing is done, and the answer is an empty list", async () => {
+  test("do nothing and return an empty list while another one is running", async () => {
     const { call, store } = startApi();
     store.table("ingestion_runs").push({ id: "other", feed: "__bingx_cycle_lock__", status: "running" });
     expect(await call("POST", "/ingestion/bingx/backfill", { body: { pairs: ["BTC-USDT"] } })).toMatchObject({
@@ -217,7 +217,7 @@ describe("backfills", () => {
   );
 });
 
-test("training asks the rl-service with candles of the period, and answers with what came of it", async () => {
+test("training sends the period's candles to the RL service, and returns the result", async () => {
   const { call, trainings } = startApi();
   const { status, body } = await call("POST", "/agents/a/training", {
     body: { pair: "BTC-USDT", periodStart: "2026-01-01T00:00:00Z", periodEnd: "2026-01-01T01:00:00Z", timesteps: 500 },
@@ -227,8 +227,8 @@ test("training asks the rl-service with candles of the period, and answers with 
   expect((trainings[0].dataset_features as unknown[]).length).toBe(61);
 });
 
-describe("what arrives twice", () => {
-  test("is counted over all instances, at the exchange", async () => {
+describe("duplicate requests", () => {
+  test("are counted over all instances, at the exchange", async () => {
     const exchange = new Exchange(() => []);
     const [first, second] = [startApi({}, exchange), startApi({}, exchange)];
     expect((await first.call("POST", "/lab/echo", { body: { id: "load-1" } })).body).toMatchObject({
@@ -244,7 +244,7 @@ describe("what arrives twice", () => {
     ]);
   });
 
-  test("reads have ids as well, and may come twice", async () => {
+  test("are not reported for reads, which also have ids and may be repeated", async () => {
     const { call, exchange } = startApi();
     for (let i = 0; i < 2; i++) await call("GET", "/ops/alerts", { headers: { "x-request-id": "r" } });
     expect(exchange.ids.report()).toMatchObject({ received: 0 });
@@ -256,13 +256,13 @@ describe("what arrives twice", () => {
 });
 
 describe("images that misbehave on purpose", () => {
-  test("unhealthy: /health is never well, the rest is", async () => {
+  test("unhealthy: /health always fails, and other routes work", async () => {
     const { call } = startApi({ LAB_FAULT: "unhealthy" });
     expect((await call("GET", "/health")).status).toBe(503);
     expect((await call("GET", "/ops/alerts")).status).toBe(200);
   });
 
-  test("half: well for 20 s, then every second request fails, /health too", async () => {
+  test("half: healthy for 20 s, then every second request fails, including /health", async () => {
     const api = startApi({ LAB_FAULT: "half" });
     const statuses = async () => [
       (await api.call("GET", "/health")).status,
@@ -276,7 +276,7 @@ describe("images that misbehave on purpose", () => {
     expect(await statuses()).toEqual([500, 200, 500, 200]);
   });
 
-  test("what fails on purpose has arrived: it is counted", async () => {
+  test("a request that fails on purpose is still counted as received", async () => {
     const api = startApi({ LAB_FAULT: "half" });
     api.uptimeMs = 30_000;
     expect((await api.call("POST", DECIDE, { body: market, headers: { "x-request-id": "lost" } })).status).toBe(500);

@@ -28,7 +28,7 @@ test("one worker whose runs follow each other: nothing to count", () => {
   expect([overlaps(runs), duplicateRuns(runs), gaps(runs, 1)]).toEqual([[], [], []]);
 });
 
-test("two workers at once: one overlap over all runs that touch, and duplicates", () => {
+test("two concurrent workers: one overlap that spans all the affected runs, and duplicates", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("b", 7, 17), run("b", 17, 30)];
   expect(overlaps(runs)).toEqual([
     { series: "bingx/-/ticker/all pairs", instances: ["a", "b"], from: at(7), to: at(20), ms: 13_000 },
@@ -36,7 +36,7 @@ test("two workers at once: one overlap over all runs that touch, and duplicates"
   expect(duplicateRuns(runs)).toHaveLength(3);
 });
 
-test("feeds, sources and pairs are series of their own", () => {
+test("each feed, source and pair is a separate series", () => {
   expect(
     overlaps([
       run("a", 0, 10),
@@ -64,11 +64,11 @@ test("a pause inside a run is a gap as well", () => {
   expect(gaps([run("a", 0, 10, { max_pause_ms: 3_000 })], 2_000)).toMatchObject([{ ms: 3_000, where: "inside" }]);
 });
 
-test("runs that begin at the same instant are duplicates though none lasted", () => {
+test("runs that begin at the same instant are duplicates, even with zero duration", () => {
   expect(duplicateRuns([run("a", 0, null), run("b", 0, null)])).toHaveLength(1);
 });
 
-test("rows that are there twice, trades and candles that are missing", () => {
+test("counts duplicate rows, and missing trades and candles", () => {
   expect(
     duplicateRows(
       [
@@ -114,7 +114,7 @@ function bySecond(runs: readonly IngestionRun[]): Set<string>[] {
   );
 }
 
-test("overlaps and gaps are what looking at every second finds", () => {
+test("overlaps and gaps match a second-by-second scan", () => {
   fc.assert(
     fc.property(anyRuns, (runs) => {
       const seconds = bySecond(runs);

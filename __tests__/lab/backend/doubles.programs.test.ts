@@ -155,7 +155,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     });
   }, 130_000);
 
-  test("two workers at once are an overlap in every feed, and order books come twice", async () => {
+  test("two concurrent workers overlap in every feed, and order books are duplicated", async () => {
     await startWorker("worker-c");
     await eventually(60, async () => {
       expect(new Set(overlaps(await runs()).map(({ series }) => series.split("/")[2]))).toEqual(
@@ -195,7 +195,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     }
   }, 120_000);
 
-  test("unhealthy and half-well", async () => {
+  test("the unhealthy and half-healthy images fail their health checks", async () => {
     const [unhealthy, half] = [
       await startApi("unhealthy", { LAB_FAULT: "unhealthy" }),
       await startApi("half", { LAB_FAULT: "half" }),

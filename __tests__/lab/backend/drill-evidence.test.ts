@@ -12,7 +12,7 @@ describe("ticks", () => {
   const folder = mkdtempSync(join(tmpdir(), "ticks-"));
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test("each is on disk at once, as the drill reads it; a file of that name goes on", () => {
+  test("are written to disk at once, in the drill's format; an existing file is appended to", () => {
     let now = 1_000.5;
     const log = () =>
       new TickLog(
@@ -38,13 +38,13 @@ describe("ticks", () => {
     ).toEqual([1_000.5, 1_100.25]);
   });
 
-  test("where: its own key first, else the allocation's shared folder, else nowhere", () => {
+  test("go to the configured location, else to the allocation's shared folder, else nowhere", () => {
     expect(tickFolder({ LAB_TICK_FOLDER: "/t", NOMAD_ALLOC_DIR: "/alloc" })).toBe("/t");
     expect(tickFolder({ NOMAD_ALLOC_DIR: "/alloc" })).toBe("/alloc/data");
     expect(tickFolder({})).toBeUndefined();
   });
 
-  test("a folder that is not there is an error, which the worker survives", () =>
+  test("fail for a missing folder, without ending the worker", () =>
     expect(
       () =>
         new TickLog(
@@ -71,7 +71,7 @@ describe("orders of the worker", () => {
   const clock = { ms: 5_900 };
   const orders = (market: Market, job = "gvfx-worker") => new SecondOrders(market, job, () => clock.ms);
 
-  test("one for each second that begins, none for the one in which the worker started", async () => {
+  test("one is placed for each new second, but none for the second in which the worker started", async () => {
     clock.ms = 5_900;
     const market = new Market();
     const worker = orders(market);
@@ -79,7 +79,7 @@ describe("orders of the worker", () => {
     expect(market.placed).toEqual(["worker-gvfx-worker-6", "worker-gvfx-worker-7", "worker-gvfx-worker-8"]);
   });
 
-  test("two workers of a job place the same one; a second that failed is not tried again", async () => {
+  test("two workers of a job place the same order; a failed order is not retried", async () => {
     clock.ms = 5_900;
     const market = new Market();
     const [a, b] = [orders(market), orders(market)];
@@ -96,7 +96,7 @@ describe("orders of the worker", () => {
   });
 });
 
-test("a worker without a sink says so in its settings; anything else is a breach", () => {
+test("LAB_SINK=none turns the worker's sink off, and an unknown sink is refused", () => {
   expect(backendSettings("worker", { ...MINIMAL_ENV, LAB_SINK: "none" }).sink).toBe("none");
   expect(backendSettings("worker", MINIMAL_ENV).sink).toBe("convex");
   expect(breaches("worker", { ...MINIMAL_ENV, LAB_SINK: "file" })).toEqual([expect.stringMatching(/^LAB_SINK /)]);

@@ -32,13 +32,13 @@ test("all errors at once, each with its key, none with a value", () => {
   expect(errors.join("\n")).not.toMatch(/hunter2|soon|loud/);
 });
 
-test("a value that is part of the explanation does not hide it", () => {
+test("redacting a value that occurs in the explanation does not hide the explanation", () => {
   expect(breaches("api", { ...MINIMAL_ENV, PORT: "is" }).join()).toMatch(
     /^PORT is set to something, which is not of kind int; use a whole number/,
   );
 });
 
-test("what the jobs give is enough", () => {
+test("the jobs' environment variables are sufficient", () => {
   const production = {
     NODE_ENV: "production",
     DISABLE_TEST_DATA_IN_DB: "true",

@@ -65,7 +65,7 @@ class Worker {
 const runsOf = (store: MemoryStore) => store.table("ingestion_runs") as unknown as IngestionRun[];
 const clockAt = () => ({ now: Date.parse("2026-01-01T00:00:00.000Z") });
 
-test("every pair and feed has its rows after one turn, by REST alone", async () => {
+test("every pair and feed has rows after one cycle, using REST only", async () => {
   const store = new MemoryStore();
   const worker = new Worker(store, "a", clockAt());
   await worker.run(Math.ceil(worker.cycle.length / 10) + 3);
@@ -91,7 +91,7 @@ test("runs cover the time without gaps: one for each feed and ten seconds, with 
   expect([overlaps(runs), duplicateRuns(runs), gaps(runs, 2_000)]).toEqual([[], [], []]);
 });
 
-test("a killed worker: its runs hold the next one up until they are ended; then it fetches the trades that it missed", async () => {
+test("a killed worker's runs block the next worker until they are ended; it then fetches the missed trades", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   await new Worker(store, "a", clock).run(14);
@@ -130,7 +130,7 @@ test("a second worker starts no run beside the first one's, and the lab still se
   expect(duplicateRuns(runsOf(store)).length).toBeGreaterThan(0);
 });
 
-test("a worker whose start of a run was stored but not answered does not lock itself out", async () => {
+test("a worker whose run was stored, but whose response was lost, does not lock itself out", async () => {
   const store = new MemoryStore();
   const mutation = store.mutation.bind(store);
   jest.spyOn(store, "mutation").mockImplementationOnce(async (path, args) => {
@@ -143,7 +143,7 @@ test("a worker whose start of a run was stored but not answered does not lock it
   expect([worker.ingestion.mayAsk, runsOf(store).length]).toEqual([true, FEED_NAMES.length]);
 });
 
-test("a store that is away for a minute loses no trade, and no order book is written twice", async () => {
+test("a one-minute store outage loses no trade, and no order book is written twice", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const worker = new Worker(store, "a", clock);
@@ -163,7 +163,7 @@ test("a store that is away for a minute loses no trade, and no order book is wri
   expect(gaps(runsOf(store), 2_000)).toEqual([]);
 });
 
-test("nothing from the exchange: the run fails, and says so", async () => {
+test("the run fails with an error when the exchange returns nothing", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const ingestion = new Ingestion(
@@ -184,7 +184,7 @@ test("nothing from the exchange: the run fails, and says so", async () => {
   expect(runsOf(store)[0]).toMatchObject({ error_summary: "nothing came from the exchange", max_pause_ms: 10_000 });
 });
 
-test("what the stream brings becomes rows of every pair of its symbol", () => {
+test("stream messages become rows for every pair of their symbol", () => {
   const reader = new StreamReader(settings.pairs, (pair) => (pair === "Gold-USDT" ? 4_000 : undefined));
   const now = Date.parse("2026-01-01T00:00:30.500Z");
   const arrived = Object.fromEntries(

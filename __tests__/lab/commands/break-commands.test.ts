@@ -38,7 +38,7 @@ describe("the commands", () => {
     await says(["heal"], "nothing is broken");
   });
 
-  test("--for heals by itself, and exactly what it broke", async () => {
+  test("--for heals exactly what it broke, automatically", async () => {
     await command()("break", "pause", "device");
     await says(["break", "pause", "openbao", "--for", "50ms"], "for a time");
     expect(ledger.read().map(({ name }) => name)).toEqual(["device"]);
@@ -55,7 +55,7 @@ describe("the commands", () => {
     expect(process.exitCode).toBe(130);
   });
 
-  test("refuse what makes no sense", async () => {
+  test("refuse invalid arguments", async () => {
     await expect(command()("break", "explode", "openbao")).rejects.toThrow(
       "Allowed choices are stop, kill, pause, partition, slow, restart",
     );
@@ -82,7 +82,7 @@ describe("the commands", () => {
     expect([engine.calls, ledger.read()]).toEqual([[], []]);
   });
 
-  test("heal tells what is still broken", async () => {
+  test("heal reports what is still broken", async () => {
     await command()("break", "stop", "openbao", "device");
     await says(["heal", "device"], "another is still broken");
   });

@@ -112,7 +112,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     ),
   );
 
-  test("a machine that is cut off reaches itself and is reached by the operator alone, until it is healed", async () => {
+  test("a partitioned machine is reachable only by itself and the operator, until it is healed", async () => {
     await breaker.break("partition", ["server-1"]);
     expect([reaches("server-1", "server-2", 8080), reaches("server-2", "server-1", 8080)]).toEqual([false, false]);
     expect([
@@ -138,7 +138,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     ).toBe("-P INPUT ACCEPT\n-P FORWARD ACCEPT\n-P OUTPUT ACCEPT");
   });
 
-  test("Nomad servers that are cut from each other are so on their own ports only", async () => {
+  test("a partition between Nomad servers affects only their own ports", async () => {
     await breaker.break("partition", ["nomad-servers"]);
     for (const from of names) {
       for (const to of names)
@@ -148,14 +148,14 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(reaches("server-1", "witness", 4647)).toBe(true);
   });
 
-  test("two cuts of one machine are healed one by one", async () => {
+  test("two partitions of one machine are healed separately", async () => {
     await breaker.break("partition", ["server-1"]);
     await breaker.break("partition", ["nomad-servers"]);
     await breaker.heal({ entries: breaker.ledger.read().filter(({ fault }) => fault === "partition") });
     expect([reaches("server-1", "server-2", 8080), reaches("server-1", "server-2", 4647)]).toEqual([true, false]);
   });
 
-  test("a paused machine answers nobody, and goes on where it was", async () => {
+  test("a paused machine does not respond, and later resumes where it was", async () => {
     const [before] = await new Engine().inspect([`${PREFIX}-server-2`]);
     await breaker.break("pause", ["server-2"]);
     expect([reaches("server-1", "server-2", 8080), await operatorReaches("server-2")]).toEqual([false, false]);
@@ -164,7 +164,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect((await new Engine().inspect([`${PREFIX}-server-2`]))[0].startedAt).toBe(before.startedAt);
   });
 
-  test("a machine that is cut off and then paused is healed of both", async () => {
+  test("a machine that is partitioned and then paused is healed of both faults", async () => {
     await breaker.break("partition", ["server-2"]);
     await breaker.break("pause", ["server-2"]);
     await breaker.heal();
@@ -172,7 +172,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(breaker.ledger.read()).toEqual([]);
   });
 
-  test("a killed machine stays away until it is healed, and a restart mends its network", async () => {
+  test("a killed machine stays down until it is healed, and a restart repairs its network", async () => {
     await breaker.break("kill", ["server-2"]);
     expect((await new Engine().inspect([`${PREFIX}-server-2`]))[0].running).toBe(false);
     await breaker.heal();
@@ -185,7 +185,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(breaker.ledger.read()).toEqual([]);
   });
 
-  test("a slow machine is slow by the delay, or the kernel cannot and the message says so", async () => {
+  test("a slowed machine has the added delay, or the error says that the kernel does not support it", async () => {
     const timed = (): number =>
       Number(
         docker(
@@ -214,7 +214,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(timed()).toBeLessThan(290);
   });
 
-  test("a container that is not there is told as such", async () => {
+  test("a missing container is reported as missing", async () => {
     const absent = new Breaker({
       engine: new Engine(),
       machines: [{ ...machines[0], container: `${PREFIX}-none` }],

@@ -11,7 +11,7 @@ const network = { name: "gvfx-lab", address: "100.127.0.11", prefixLength: 24, g
 
 freshLab();
 
-describe("a node that loses one cluster alone", () => {
+describe("a node that is cut off from one cluster only", () => {
   const scripts = () => engine.calls.filter((call) => call.startsWith("run "));
 
   test.each([
@@ -80,7 +80,7 @@ describe("machines", () => {
     expect(ledger.read()).toEqual([]);
   });
 
-  test("a second break of the same kind changes nothing, and a second heal neither", async () => {
+  test("repeating a break or a heal changes nothing", async () => {
     await breaker().break("pause", ["openbao"]);
     const told: string[] = [];
     expect(await breaker().break("pause", ["openbao"], {}, (line) => told.push(line))).toEqual([]);
@@ -91,7 +91,7 @@ describe("machines", () => {
     expect(engine.calls).toHaveLength(before);
   });
 
-  test("what was mended by hand is broken again, and recorded once", async () => {
+  test("a fault that was repaired manually is injected again, and recorded once", async () => {
     await breaker().break("pause", ["openbao"]);
     engine.set("gvfx-lab-openbao", { paused: false });
     await breaker().break("pause", ["openbao"]);
@@ -108,7 +108,7 @@ describe("machines", () => {
     expect(ledger.read()).toEqual([]);
   });
 
-  test("what the engine refuses is not recorded, and what worked is", async () => {
+  test("only the faults that the engine accepted are recorded", async () => {
     engine.answers.set("stop gvfx-lab-consul-2", { status: 1, output: "", stderr: "no space left" });
     await expect(breaker().break("stop", ["consul"])).rejects.toThrow(
       /^consul-2: stopped .*: no space left\n.* lab heal$/,
@@ -123,7 +123,7 @@ describe("machines", () => {
     expect(ledger.read()).toHaveLength(1);
   });
 
-  test("consul is all three servers; one of them heals alone, and the group heals the rest", async () => {
+  test("consul means all three servers; one can be healed alone, and healing the group heals the rest", async () => {
     await breaker().break("stop", ["consul"]);
     expect(ledger.read().map(({ name, group }) => [name, group])).toEqual([
       ["consul-1", "consul"],
@@ -158,7 +158,7 @@ describe("machines", () => {
 });
 
 describe("the network", () => {
-  test("is cut beside the container, in its namespace, with the node's tools", async () => {
+  test("is partitioned from a helper container in the same namespace, with the node's tools", async () => {
     await breaker().break("partition", ["consul-1"]);
     const run = engine.calls.find((call) => call.startsWith("run"))!;
     expect(run).toContain(
@@ -167,7 +167,7 @@ describe("the network", () => {
     expect(run).toContain("GVFX-PARTITION");
   });
 
-  test("on a tailnet, machines are cut from each other below it and agents on it, and the operator comes in by both", async () => {
+  test("with a tailnet, is partitioned below it for machines and on it for agents, and admits the operator in both cases", async () => {
     const operator = { tailnet: "100.127.0.81", container: "198.18.127.81" };
     const onTailnet = new Breaker({
       engine,
@@ -187,14 +187,14 @@ describe("the network", () => {
     expect(cut).toContain(`-s ${operator.tailnet} -j RETURN`);
   });
 
-  test("of a container that uses another one's is found there", async () => {
+  test("of a container that shares another container's network is looked up on that container", async () => {
     engine.set("gvfx-lab-consul-1", { networks: [], networkOf: "gvfx-lab-consul-2" });
     await breaker().break("partition", ["consul-1"]);
     const { address } = (await engine.inspect(["gvfx-lab-consul-2"]))[0].networks[0];
     expect(engine.calls.find((call) => call.startsWith("run"))).toContain(`-s ${address}/24 -j DROP`);
   });
 
-  test("of a cut machine still lets the gateway in, before anything is dropped", () => {
+  test("of a partitioned machine admits the gateway before anything is dropped", () => {
     const rules = partitionScript(network)
       .split("\n")
       .filter((line) => line.includes(" -A "));
@@ -206,7 +206,7 @@ describe("the network", () => {
     ]);
   });
 
-  test("of the Nomad servers is cut on their own ports and between them alone", async () => {
+  test("of the Nomad servers is partitioned only on their own ports, and only between them", async () => {
     await breaker().break("partition", ["nomad-servers"]);
     expect(ledger.read().map(({ fault, name, group }) => [fault, name, group])).toEqual([
       ["quorum", "server-1", "nomad-servers"],
@@ -224,7 +224,7 @@ describe("the network", () => {
     expect(engine.calls.filter((call) => call.includes(uncutScript("GVFX-QUORUM")))).toHaveLength(3);
   });
 
-  test("can be slow only where the kernel can, and the message says what to do", async () => {
+  test("can be slowed only if the kernel supports it, and the error gives a fix", async () => {
     engine.answers.set("run", { status: 1, output: "", stderr: "gvfx: no netem" });
     await expect(breaker().break("slow", ["openbao"], { delay: Duration.ms(50) })).rejects.toThrow(
       /sch_netem.*modprobe/s,
@@ -272,7 +272,7 @@ describe("jobs", () => {
     expect(ledger.read()).toEqual([]);
   });
 
-  test("are not found before Nomad is there", async () => {
+  test("are not found before Nomad is deployed", async () => {
     const before = new Breaker({ engine, machines, network: "gvfx-lab", toolImage: "x", jobs: undefined, ledger });
     await expect(before.break("kill", ["gvfx-worker"])).rejects.toThrow(/ gvfx-worker .*: npm run lab$/);
   });
@@ -288,7 +288,7 @@ test("names that are given twice count once", () => {
 });
 
 describe("the ledger", () => {
-  test("takes changes of several writers at once", async () => {
+  test("accepts changes from several concurrent writers", async () => {
     const entry = (n: number) => ({
       fault: "stop" as const,
       name: `m-${n}`,
@@ -299,7 +299,7 @@ describe("the ledger", () => {
     expect(ledger.read()).toHaveLength(20);
   });
 
-  test("that is not readable is not taken for an empty one", () => {
+  test("is not treated as empty when it is unreadable", () => {
     writeFileSync(ledger.file, "{}");
     expect(() => ledger.read()).toThrow(/broken\.json .*lab down && npm run lab$/);
   });
@@ -332,13 +332,13 @@ describe("a pause that the kernel refuses for a moment", () => {
   const FROZEN =
     "Error response from daemon: Cannot pause container 6080: OCI runtime pause failed: unable to freeze: unknown";
 
-  test("is asked for again", async () => {
+  test("is retried", async () => {
     replaceEngine(refusing(2, FROZEN));
     await breaker().break("pause", ["device"]);
     expect(ledger.read().map(({ fault }) => fault)).toEqual(["pause"]);
   });
 
-  test("planted: not for ever, and not when the engine says something else", async () => {
+  test("planted: is not retried indefinitely, or after a different error", async () => {
     replaceEngine(refusing(9, FROZEN));
     await expect(breaker().break("pause", ["device"])).rejects.toThrow("unable to freeze");
     const other = refusing(1, "Error: No such container: gvfx-lab-device");

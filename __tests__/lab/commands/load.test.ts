@@ -54,7 +54,7 @@ describe("counting", () => {
     expect(tally.result(1)).toMatchObject({ late: 1, latency: { p50: 510, max: 510 } });
   });
 
-  test("late is later than the limit", () => {
+  test("a request is late only when it exceeds the limit", () => {
     const tally = new Tally("r", 200);
     tally.add(outcome(0, { dueMs: 0, sentMs: LATE_MS }));
     tally.add(outcome(1, { dueMs: 0, sentMs: LATE_MS + 1 }));
@@ -82,7 +82,7 @@ describe("counting", () => {
     expect(percentile([7], 50)).toBe(7);
   });
 
-  test("without a good answer there is no latency", () => {
+  test("without a successful response there is no latency", () => {
     const tally = new Tally("r", 200);
     tally.add(outcome(0, { failure: { kind: "timeout", detail: "x" } }));
     expect(tally.result(1).latency).toBeUndefined();
@@ -127,7 +127,7 @@ describe("against a server", () => {
     server.close();
   });
 
-  test("sends as many as the rate says, each once with an id of its own, over connections that are used again", async () => {
+  test("sends requests at the given rate, each once with a unique id, over reused connections", async () => {
     let connections = 0;
     server.on("connection", () => connections++);
     answer = (_request, response) => response.end("{}");
@@ -158,7 +158,7 @@ describe("against a server", () => {
     expect(connections).toBeLessThan(result.sent);
   });
 
-  test("the command says what became of the requests", async () => {
+  test("the command reports the outcome of the requests", async () => {
     answer = (_request, response) => response.end("{}");
     const written: string[] = [];
     const command = declareExitCodes(new Command("lab"), { onError: 1 });
@@ -175,14 +175,14 @@ describe("against a server", () => {
     ]);
   });
 
-  test("goes on sending while nothing is answered", async () => {
+  test("keeps sending while no response arrives", async () => {
     answer = () => undefined;
     const result = await startLoad({ url, rate: 100, duration: Duration.ms(500), timeout: Duration.ms(300) }).done;
     expect(result).toMatchObject({ sent: 50, ok: 0, byKind: { timeout: 50 } });
     expect(result.seconds).toBeLessThan(5);
   });
 
-  test("tells statuses and broken connections apart, and repeats neither", async () => {
+  test("distinguishes error statuses from broken connections, and retries neither", async () => {
     let n = 0;
     answer = (request, response) =>
       n++ % 2 === 0 ? response.writeHead(503).end("no server") : request.socket.destroy();
@@ -197,7 +197,7 @@ describe("against a server", () => {
     expect(new Set(seen.map(({ id }) => id)).size).toBe(seen.length);
   });
 
-  test("a signal ends it, and what is under way is counted", async () => {
+  test("a signal ends the load, and requests in flight are counted", async () => {
     answer = (_request, response) => void setTimeout(() => response.end(), 50);
     const stop = new AbortController();
     const { done, soFar } = startLoad({ url, rate: 100, signal: stop.signal });
@@ -208,7 +208,7 @@ describe("against a server", () => {
     expect(result.failed).toBe(0);
   });
 
-  test("an address where nobody listens counts as failed connections", async () => {
+  test("an address with no listener counts as failed connections", async () => {
     const result = await startLoad({ url: "http://127.0.0.1:1", rate: 50, duration: Duration.ms(100) }).done;
     expect(result).toMatchObject({ sent: 5, byKind: { connection: 5 } });
     expect(result.firstFailures[0].detail).toContain("ECONNREFUSED");

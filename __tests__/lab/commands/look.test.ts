@@ -81,7 +81,7 @@ describe("the engine", () => {
     ],
     ["Error: No such container: x", "no-container", /No such container/],
     ["something else", "failed", /^docker ps .*: something else$/],
-  ])("that says %s is told with what helps", async (complaint, expected, message) => {
+  ])("that prints %s is reported with a fix", async (complaint, expected, message) => {
     const [why, text] = await reason(engineOf(`echo "${complaint}" >&2; exit 1`));
     expect(why).toBe(expected);
     expect(text).toMatch(message);
@@ -94,7 +94,7 @@ describe("the engine", () => {
     ]);
   });
 
-  test("of a node is told apart from the operator's", async () => {
+  test("of a node is distinguished from the operator's", async () => {
     const [why, text] = await reason(
       engineOf('echo "Cannot connect to the Docker daemon" >&2; exit 1').inside("gvfx-lab-server-1"),
     );
@@ -111,7 +111,7 @@ describe("the engine", () => {
     await expect(call).rejects.toMatchObject({ reason: "interrupted" });
   });
 
-  test("gives lines whole, however they come", async () => {
+  test("emits complete lines, however the output is chunked", async () => {
     const lines: string[] = [];
     expect(
       await engineOf("printf 'one\\ntw'; sleep 0.1; printf 'o\\nlast'; exit 3").follow([], (line) => lines.push(line)),
@@ -129,7 +129,7 @@ describe("logs", () => {
   };
   const echo = () => engineOf('echo "$@"');
 
-  test("of a node are its journal's, of another machine its container's", async () => {
+  test("come from the journal for a node, and from the container for any other machine", async () => {
     expect(await write("consul-2", {}, echo())).toEqual(["logs --tail 7 gvfx-lab-consul-2"]);
     expect(await write("server-1", { unit: "nomad" }, echo())).toEqual([
       "exec gvfx-lab-server-1 journalctl --no-pager -n 7 -u nomad",
@@ -139,7 +139,7 @@ describe("logs", () => {
     ]);
   });
 
-  test("of a job come from each of its containers, with where in front", async () => {
+  test("of a job come from each of its containers, prefixed with their source", async () => {
     const client = {
       allocations: async () => [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")],
     };
@@ -214,7 +214,7 @@ describe("exec", () => {
     ["", "gvfx-api", "--task", "other"],
     ["a job that does not run", "gvfx-worker"],
     ["no such name", "nobody"],
-  ])("says what there is when there is no such thing: %s", (scene, ...named) =>
+  ])("lists the valid targets for an unknown one: %s", (scene, ...named) =>
     transcript(
       ["exec", ...named, "--", "ls"],
       (command, environment, said) =>
@@ -223,7 +223,7 @@ describe("exec", () => {
     ),
   );
 
-  test("hands the exit status on", async () => {
+  test("passes the exit status through", async () => {
     expect(await engineOf("exit 7").runInteractive(["exec"])).toBe(7);
   });
 });
@@ -247,7 +247,7 @@ describe("open", () => {
     );
   };
 
-  test("shows no token until it is asked for them", async () => {
+  test("shows tokens only on request", async () => {
     await opens(access, []);
     const hidden = formatPublishedEndpoints(env, lab, access, ca, { tokens: false, ssh: ["-i", "id"] });
     expect(hidden).not.toMatch(/-secret/);

@@ -61,7 +61,7 @@ class LabDouble implements OutageSources {
   };
 }
 
-test("nothing restarted and well after: passed, with the requests that failed", async () => {
+test("passes when nothing restarted and the lab is healthy afterwards, and reports the failed requests", async () => {
   const lab = new LabDouble();
   const result = await runOutage("consul", Duration.minutes(10), lab);
   expect(lab.events).toEqual(["away consul 0", "back consul 600"]);
@@ -76,7 +76,7 @@ test("nothing restarted and well after: passed, with the requests that failed", 
   expect(passed(result)).toBe(true);
 });
 
-test("a task that was restarted is named, with when, and the outage goes on", async () => {
+test("a restarted task is reported with the time, and the outage continues", async () => {
   const lab = new LabDouble();
   lab.restartsAt = 300;
   const result = await runOutage("openbao", Duration.minutes(10), lab);
@@ -91,7 +91,7 @@ test("a task that restarts only after the heal counts too", async () => {
   expect(passed(await runOutage("openbao", Duration.minutes(10), lab))).toBe(false);
 });
 
-test("well is what stays well: a status that relapses starts the clock anew", async () => {
+test("the lab must stay healthy: a relapse restarts the clock", async () => {
   const lab = new LabDouble();
   lab.well = (seconds) => seconds === 0 || (seconds >= 603 && seconds < 608) || seconds >= 620;
   expect((await runOutage("nomad-servers", Duration.minutes(10), lab)).secondsUntilWell).toBe(20);
@@ -105,7 +105,7 @@ test("templates that wait for another attempt are not rendered yet", async () =>
   expect(passed(result)).toBe(true);
 });
 
-test("not well within three minutes fails, and says what is amiss", async () => {
+test("a lab that is not healthy within three minutes fails, and its problems are listed", async () => {
   const lab = new LabDouble();
   lab.well = (seconds) => seconds === 0;
   const result = await runOutage("consul", Duration.minutes(1), lab);
@@ -114,7 +114,7 @@ test("not well within three minutes fails, and says what is amiss", async () => 
   expect(outageTable([result])).toContain("| consul | 1.0 | 0 of 2 | 2 of 20 | not within 180 |");
 });
 
-test("a lab that is not well before is left alone", async () => {
+test("a lab that is unhealthy beforehand is left alone", async () => {
   const lab = new LabDouble();
   lab.well = () => false;
   await expect(runOutage("consul", Duration.minutes(1), lab)).rejects.toThrow(
@@ -123,7 +123,7 @@ test("a lab that is not well before is left alone", async () => {
   expect(lab.events).toEqual([]);
 });
 
-test("a service that was taken away comes back after a failure or an operator's interrupt", async () => {
+test("a stopped service is restored after a failure or an operator's interrupt", async () => {
   const lab = Object.assign(new LabDouble(), { running: async () => Promise.reject(new Error("no engine")) });
   await expect(runOutage("consul", Duration.minutes(1), lab)).rejects.toThrow("no engine");
   expect(lab.events.at(-1)).toMatch("back consul");
@@ -174,7 +174,7 @@ describe("the command", () => {
     return lines.join("\n");
   };
 
-  test("takes the three away one after the other and prints a table", async () => {
+  test("stops the three services one after the other and prints a table", async () => {
     const lab = new LabDouble();
     const text = await run(lab, "--minutes", "1");
     expect(lab.events.map((event) => event.split(" ").slice(0, 2).join(" "))).toEqual([
@@ -191,7 +191,7 @@ describe("the command", () => {
     ]);
   });
 
-  test("ends with 1 when a task was restarted, and JSON says which", async () => {
+  test("exits 1 when a task was restarted, and the JSON names it", async () => {
     const lab = new LabDouble();
     lab.restartsAt = 10;
     const result = JSON.parse(await run(lab, "--minutes", "1", "--only", "openbao", "--json")) as {
@@ -201,7 +201,7 @@ describe("the command", () => {
     expect([result.passed, result.results[0].restarted.length, process.exitCode]).toEqual([false, 1, 1]);
   });
 
-  test("knows the names", async () => {
+  test("refuses an unknown service name", async () => {
     await expect(run(new LabDouble(), "--only", "postgres")).rejects.toMatchObject({
       code: "commander.invalidArgument",
       message: expect.stringMatching(/--only .* postgres; /),

@@ -113,11 +113,11 @@ const broken: Broken = {
   since: "2026-01-01T00:00:00.000Z",
 };
 
-test("all is well when all is", () => {
+test("a healthy lab has no problems", () => {
   expect(problems({})).toEqual([]);
 });
 
-test("machines that a restarted engine left stopped are one problem, which one command mends", () => {
+test("machines that an engine restart left stopped are one problem, which one command fixes", () => {
   const machines = ["consul-1", "openbao", "registry"].map(
     (name) => ({ ...well.machines[0], name, state: "stopped" }) as const,
   );
@@ -133,7 +133,7 @@ const legacy = {
   session: undefined,
   workers: [worker("standby", null)],
 };
-test("a worker that stands by because legacy owns it is well, with and without a lease of its own", () => {
+test("a worker on standby because legacy is the owner is healthy, whether or not legacy holds the lease", () => {
   expect(problems({ lease: lease(legacy) })).toEqual([]);
   expect(problems({ lease: lease({ ...legacy, lease: { session: "legacys", who: "legacy", index: 24 } }) })).toEqual(
     [],
@@ -147,7 +147,7 @@ test("without Consul, the lease is not a second problem", () => {
   ]);
 });
 
-test("a client that is not wanted and is down was switched on once: nothing to mend", () => {
+test("a down client that the environment does not require is a leftover, not a problem", () => {
   expect(
     problems(
       nomad({ nodes: [...nomadValue!.nodes, { name: "witness", status: "down", eligible: true, draining: false }] }),
@@ -167,7 +167,7 @@ describe("a job", () => {
     });
   });
 
-  test("with tasks that ended as they should is well, and with one that failed is not", () => {
+  test("is healthy with tasks that completed normally, and unhealthy with a failed task", () => {
     const task = (name: string, state: "running" | "dead", failed = false) => ({
       name,
       state,
@@ -183,7 +183,7 @@ describe("a job", () => {
     ).toContain("roles: Terminated: Exit Code: 1");
   });
 
-  test("that waits says for what", () => {
+  test("that is waiting reports what it is waiting for", () => {
     expect(
       status([
         allocation({
@@ -212,7 +212,7 @@ describe("a job", () => {
     ).toBeUndefined();
   });
 
-  test("of the system runs on every node", () => {
+  test("of type system must run on every node", () => {
     expect(status([allocation()], { type: "system", groups: [{ name: "gateway", count: 1 }] }).problem).toContain(
       "1 of 2",
     );
@@ -221,7 +221,7 @@ describe("a job", () => {
     ).toBeUndefined();
   });
 
-  describe("of the system whose allocation failed", () => {
+  describe("of type system whose allocation failed", () => {
     const gateway = (
       allocations: readonly NomadAllocation[],
       node = nomadValue!.nodes[0],
@@ -246,14 +246,14 @@ describe("a job", () => {
     const mends =
       'eval "$(npm run -s gvfx -- lab open --env)" && nomad job eval -namespace gvfx -force-reschedule gvfx-gateway';
 
-    test("is mended by an evaluation, and the help is its command", () => {
+    test("is fixed by an evaluation, and the hint gives the command", () => {
       expect(gateway([failed])).toEqual([
         { what: expect.stringMatching(/^gvfx-gateway: 0 of 1 .*haproxy: Setup Failure/), help: mends },
       ]);
       expect(gateway([allocation({ id: "older", createdAt: -1 }), failed]).map(({ help }) => help)).toEqual([mends]);
     });
 
-    test("planted: an evaluation is no help where the node is not well, the newest allocation runs or starts, or the job is a service", () => {
+    test("planted: no evaluation is suggested when the node is unhealthy, the newest allocation runs or starts, or the job is a service", () => {
       for (const change of [{ status: "down" }, { eligible: false }, { draining: true }])
         expect(gateway([failed], { ...nomadValue!.nodes[0], ...change }).map(({ help }) => help)).not.toContain(mends);
       expect(gateway([failed, allocation({ id: "newer", createdAt: 1 })])).toEqual([]);
@@ -266,7 +266,7 @@ describe("a job", () => {
     });
   });
 
-  test("that is periodic is well while it is there, and a stopped one is not", () => {
+  test("that is periodic is healthy while it is registered, unless it is stopped", () => {
     expect(status([], { type: "batch", periodic: true }).problem).toBeUndefined();
     expect(status([], { stopped: true }).problem).toBe("stopped");
   });
@@ -290,7 +290,7 @@ describe("the command", () => {
     return lines.join("\n");
   };
 
-  test("ends with 0 when all is well and with 1 when not", async () => {
+  test("exits 0 when the lab is healthy, and 1 otherwise", async () => {
     await run(well);
     expect(process.exitCode).toBe(0);
     const written = await run({ ...well, broken: [broken] });

@@ -51,7 +51,7 @@ test("a new lab's worker is given to Nomad, and a second up changes nothing", as
   expect([owner(), writes(), stopped]).toEqual(["nomad", 1, 2]);
 });
 
-test("with --owner legacy it is left, and the next up without gives it", async () => {
+test("--owner legacy leaves the worker with legacy, and the next up without it gives the worker to Nomad", async () => {
   expect(await up("legacy")).toMatch(
     / legacy: --owner legacy; .*: GVFX_ENV=lab npm run gvfx -- lease give nomad --legacy-worker-stopped$/,
   );
@@ -67,7 +67,7 @@ test.each(["legacy", "nobody"])("an owner that an operator set to %s later is no
   expect([owner(), writes()]).toEqual([later, 1]);
 });
 
-test("unless up is told to", async () => {
+test("an explicit --owner overrules the owner that an operator set", async () => {
   await up();
   consul.put(OWNER, "legacy");
   consul.release();
@@ -80,17 +80,17 @@ test("--owner legacy takes nothing away from Nomad", async () => {
   expect(owner()).toBe("nomad");
 });
 
-test("an up that ended between the change and the lease is taken up", async () => {
+test("an up that ended between the owner change and the lease is resumed", async () => {
   consul.put(OWNER, "nomad");
   expect(await up()).toMatch(/^nomad .* 0\.\d s$/);
   expect(writes()).toBe(0);
 });
 
-test("a worker that does not run in time fails the step, with what is known", async () => {
+test("a worker that does not start in time fails the step, with its last known state", async () => {
   await expect(up(undefined, false)).rejects.toThrow(/ 2\.0 s[^]* standby/);
 });
 
-test("without the key the step fails: the stack that makes it was deployed just before", async () => {
+test("a missing owner key fails the step, because the stack that creates it was just deployed", async () => {
   consul.keys.delete(OWNER);
   await expect(up()).rejects.toThrow(problem("no-owner-key", { key: OWNER }));
 });

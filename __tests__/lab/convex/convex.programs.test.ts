@@ -64,7 +64,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     expect(await legacy.logs()).toContain("POSTGRES_URL not set");
   });
 
-  test("a snapshot moves by the real CLI, to the letter; tables that it lacks go", async () => {
+  test("a snapshot is moved unchanged by the real CLI; tables that it lacks are removed", async () => {
     const [before, after] = [join(folder, "before.zip"), join(folder, "after.zip")];
     await legacy.cli("export", "--path", before, "--include-file-storage");
     const output = await cluster.cli("import", "--replace-all", "-y", before);
@@ -101,7 +101,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     await cluster.call("mutation", "storage:deleteFile", uploaded);
   });
 
-  test("a snapshot goes in without the CLI; a damaged one changes nothing", async () => {
+  test("a snapshot is imported without the CLI; a damaged one changes nothing", async () => {
     const snapshot = readFileSync(join(folder, "before.zip"));
     const put = async (body: Buffer) => {
       const response = await fetch(`${cluster.url}/api/import?format=zip&mode=replaceAll`, {
@@ -144,7 +144,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     },
   );
 
-  test("runs of one feed do not overlap, however many ask at once", async () => {
+  test("runs of one feed do not overlap, however many start concurrently", async () => {
     const ask = { source_type: "bingx", source_id: "Gold-USDT", feed: "trades", trigger: "test", timeout_minutes: 30 };
     const answers = (await Promise.all(
       Array.from({ length: 20 }, () => cluster.call("mutation", "ingestion_runs:startIfIdle", ask)),

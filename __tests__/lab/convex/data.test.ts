@@ -37,7 +37,7 @@ describe("data:query", () => {
     expect(await values({ filters: [filter] })).toEqual(expected);
   });
 
-  test("or-filters need one of them, and compare as the app's code does", async () => {
+  test("or-filters need one match, and compare as the app's code does", async () => {
     expect(
       await values({
         orFilters: [
@@ -73,7 +73,7 @@ describe("data:write", () => {
     });
   });
 
-  test("update and delete go by filters", async () => {
+  test("update and delete select rows by filters", async () => {
     expect(
       await write({ action: "update", payload: { value: 9 }, filters: [{ field: "id", op: "eq", value: "b" }] }),
     ).toMatchObject({ count: 1, data: [{ id: "b", value: 9, kind: "high" }] });
@@ -81,7 +81,7 @@ describe("data:write", () => {
     expect(store.rows("ops_alerts").map(({ id }) => id)).toEqual(["a", "c"]);
   });
 
-  test("an upsert finds what is there by its conflict fields", async () => {
+  test("an upsert finds an existing row by its conflict fields", async () => {
     await write({
       action: "upsert",
       payload: [

@@ -43,7 +43,7 @@ function push(changes: Partial<PushRequest["appDefinition"]> = {}): PushRequest 
 }
 
 describe("a schema's text", () => {
-  test("says its tables and indexes under the names that the CLI's bundler gives; the system's own left out", () => {
+  test("yields its tables and indexes under the names that the CLI's bundler gives, without system ones", () => {
     expect(declaredSchema(SCHEMA)).toEqual({
       tables: ["trades", "notes", "runs"],
       indexes: [
@@ -67,7 +67,7 @@ describe("a schema's text", () => {
 });
 
 describe("deployments", () => {
-  test("a push is in force when it is finished, and after a restart", async () => {
+  test("a push takes effect when it is finished, and survives a restart", async () => {
     const facts = new MemoryFacts();
     const deployments = new Deployments(facts);
     await deployments.load();
@@ -95,7 +95,7 @@ describe("deployments", () => {
     ]);
   });
 
-  test("modules that did not change stay by their hash; one that is not deployed so is refused", async () => {
+  test("unchanged modules are kept by hash; a hash that is not deployed is refused", async () => {
     const deployments = new Deployments(new MemoryFacts());
     await deployments.finish(deployments.start(push()).id, null);
     const [data] = deployments.latest!.modules;
@@ -114,7 +114,7 @@ describe("deployments", () => {
     );
   });
 
-  test("where a deployment is needed, functions are there after it only", async () => {
+  test("where a deployment is required, functions exist only after it", async () => {
     const deployments = new Deployments(new MemoryFacts());
     const store = { query: async (run: (db: object) => Promise<unknown>) => run({}) } as unknown as DocumentStore;
     const caller = new Caller(store, {} as never, (path) => deployments.has(path));
@@ -171,7 +171,7 @@ describe("the push protocol", () => {
     expect((await call("/api/update_environment_variables", { changes: [] }, { key: "wrong" })).status).toBe(401);
   });
 
-  test("from hashes to the end; a dry run leaves nothing", async () => {
+  test("runs from the hash request to the final step; a dry run leaves nothing", async () => {
     expect((await call("/api/get_config_hashes", {}, { compressed: false })).answer).toMatchObject({
       config: { functions: "convex/" },
       moduleHashes: [],
@@ -227,7 +227,7 @@ describe("the push protocol", () => {
     });
   });
 
-  test("environment variables: all changes or none, and what the backend sets itself is its own", async () => {
+  test("environment variable changes are atomic, and the backend's built-in variables cannot be set", async () => {
     expect(
       (
         await call("/api/update_environment_variables", {

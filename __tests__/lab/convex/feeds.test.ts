@@ -20,13 +20,13 @@ test("each feed of the contract has a table (lab/doubles/convex/functions/feeds.
 });
 
 describe("upsertBatch", () => {
-  test("inserts a row once, however often it comes", async () => {
+  test("inserts a row once, however often it is sent", async () => {
     await store.call("bingx_tickers:upsertBatch", { rows: [ticker(1, 1), ticker(1, 2), ticker(2, 3)] });
     await store.call("bingx_tickers:upsertBatch", { rows: [ticker(2, 4), ticker(3, 5)] });
     expect(store.rows("bingx_tickers").map((row) => row.last_price)).toEqual([2, 4, 5]);
   });
 
-  test("a new row comes back without id, a changed one whole; created_at stays", async () => {
+  test("returns a new row without its id, and a changed row in full; created_at is kept", async () => {
     const [inserted] = (await store.call("bingx_tickers:upsertBatch", {
       rows: [{ ...ticker(1, 1), created_at: "then", updated_at: "then" }],
     })) as Fields[];
@@ -36,7 +36,7 @@ describe("upsertBatch", () => {
     expect(changed.updated_at).not.toBe("then");
   });
 
-  test("pairs and intervals are apart", async () => {
+  test("keeps pairs and intervals separate", async () => {
     const candle = (pair: string, interval: string) => ({
       pair,
       interval,
@@ -54,7 +54,7 @@ describe("upsertBatch", () => {
     expect(store.rows("bingx_candles")).toHaveLength(3);
   });
 
-  test("trades are one by pair and trade_id, and the newest is by executed_at", async () => {
+  test("identifies trades by pair and trade_id, and finds the newest by executed_at", async () => {
     const trade = (trade_id: string, executed_at: string) => ({
       pair: "A",
       trade_id,
@@ -96,20 +96,20 @@ describe("reads", () => {
     expect(await prices({ limit: 1, order: "desc" })).toEqual([3]);
   });
 
-  test("latestTime is null where there is nothing", async () => {
+  test("latestTime is null when there are no rows", async () => {
     expect(await store.call("bingx_tickers:latestTime", { pair: "Gold-USDT" })).toBe("2026-01-01T00:00:03.000Z");
     expect(await store.call("bingx_tickers:latestTime", { pair: "none" })).toBeNull();
     expect(await store.call("bingx_mark_index_prices:latestSnapshot", { pair: "none" })).toBeNull();
   });
 
-  test("order books are never one", async () => {
+  test("identical order books are not deduplicated", async () => {
     const row = { pair: "A", captured_at: "t", depth_level: 5, bids: [[1, 2]], asks: [] };
     await store.call("bingx_orderbook_snapshots:insertOne", { row });
     await store.call("bingx_orderbook_snapshots:insertOne", { row });
     expect(store.rows("bingx_orderbook_snapshots")).toHaveLength(2);
   });
 
-  test("a function that the app lacks is not there", async () => {
+  test("a function that the app lacks does not exist in the double", async () => {
     await expect(store.call("bingx_trades:listByRange")).rejects.toThrow("Could not find public function");
     await expect(store.call("toString")).rejects.toThrow("Could not find public function");
   });

@@ -94,14 +94,14 @@ test('numbers are read as generated_schema.jsonl says: whole ones are int64 with
 test.each([
   ["a shape that it does not read", '"{\\"n\\": int64}"\n', 'reads "uniform"'],
   ["what is no JSON", "uniform\n", "JSON"],
-])("a generated schema with %s is refused before anything is asked", async (_what, schema, message) => {
+])("a generated schema with %s is refused in the preview", async (_what, schema, message) => {
   const { importer } = setUp();
   await expect(
     importer.preview(await snapshotOf({ "a/documents.jsonl": "", "a/generated_schema.jsonl": schema }), "replaceAll"),
   ).rejects.toThrow(message);
 });
 
-test("a line that is no document is refused by its row, and nothing changes", async () => {
+test("a line that is not a document is refused with its row number, and nothing changes", async () => {
   const { tables, run } = setUp();
   await run({ "a/documents.jsonl": line("1"), "a/generated_schema.jsonl": '"uniform"\n' });
   await expect(
@@ -110,7 +110,7 @@ test("a line that is no document is refused by its row, and nothing changes", as
   expect(tables.content.get("a")!.map(({ id }) => id)).toEqual(["1"]);
 });
 
-test("files keep the name in their URL; metadata without a file go silently, a file without metadata is taken", async () => {
+test("files keep the name in their URL; metadata without a file is dropped silently, and a file without metadata is imported", async () => {
   const { tables, objects, told, run } = setUp();
   expect(
     await run({
@@ -177,7 +177,7 @@ describe("faults", () => {
   });
 
   test.each(["upload-part", "fail-after=0", "later=3", "pause-ms=1.5"])(
-    "%s is refused with what it must be",
+    "%s is refused with the expected format",
     (text) => {
       expect(() => importFaultsFrom(text)).toThrow(/it must be a list of upload-part=<whole number from 1>/);
     },

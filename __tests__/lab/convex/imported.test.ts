@@ -26,7 +26,7 @@ test.each([
   ["escapes that are not needed", '"a":"\\u0041\\/\\u00e9\\ud83d\\ude00"', '"a":"A/é😀"'],
   ["an int64 in the wire's notation", '"a":{"$integer":"BQAAAAAAAAA="}', '"a":5'],
   ["a zero with a sign as $float", '"a":{"$float":"AAAAAAAAAIA="}', '"a":-0.0'],
-])("%s: written anew as an export would say it", (_what, members, text) => {
+])("%s: is rewritten in export notation", (_what, members, text) => {
   expect(read(members)).toBe(text);
 });
 
@@ -34,7 +34,7 @@ test.each([
   ['"a":{"$bytes":"AQI="},"n":{"$float":"AAAAAAAA+H8="}'],
   ['"a":-0.0,"b":{},"c":[],"d":"\\u0001\\"","e":{"__proto__":1}'],
   ['"a":{"":null}'],
-])("%s is kept to the letter", (members) => {
+])("%s is kept verbatim", (members) => {
   expect(read(members)).toBe(members);
   expect(canonicalPlaces(`{${head},${members}}`)).toBeDefined();
 });
@@ -51,7 +51,7 @@ test.each([
   expect(() => read(members)).toThrow(message);
 });
 
-test("a creation time without a dot is refused, as is an id that is no string", () => {
+test("a creation time without a dot is refused, as is an id that is not a string", () => {
   expect(() => importedDocument('{"_creationTime":1712345678901,"_id":"k1"}')).toThrow("InvalidCreationTimeError");
   expect(() => importedDocument('{"_creationTime":1.5,"_id":7}')).toThrow("InvalidIdError");
   expect(() => importedDocument("[1]")).toThrow("must be an object");
@@ -68,7 +68,7 @@ test.each([
   "--1234567890123456789",
   "1-2345678901234567890",
   "9223372036854775808",
-])("%s is not canonical, and looking says so without an error", (written) => {
+])("%s is not canonical, and the check reports that without throwing", (written) => {
   expect(canonicalPlaces(`{${head},"v":${written}}`)).toBeUndefined();
 });
 
@@ -102,7 +102,7 @@ test("every value survives writing and reading, and what is written is canonical
   );
 });
 
-test("canonical is only what is written the same again: no character can be changed to something that is kept and means another text", () => {
+test("a line with one changed character counts as canonical only if it round-trips unchanged", () => {
   fc.assert(
     fc.property(value, fc.nat(), fc.constantFrom(...'0123456789.eE+-,:{}[]"\\ $u'), (content, at, character) => {
       const line = `{${head},"v":${toText(content)}}`;

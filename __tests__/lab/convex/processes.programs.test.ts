@@ -86,7 +86,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("deploy: functions are there after it, the schema and hashes are kept, a second one changes nothing", async () => {
+  test("deploy: makes the functions available and stores the schema and hashes; a second deploy changes nothing", async () => {
     const backend = await start("deploy", { DOUBLE_NEEDS_DEPLOY: "true" });
     const app = project(
       join(folder, "app"),
@@ -188,7 +188,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     ).toMatchObject({ page: [], isDone: true });
   });
 
-  test("an import goes on after a crash of the backend, followed by the same CLI; a refused part ends the CLI", async () => {
+  test("an import resumes after a backend crash while the same CLI keeps polling; a refused part ends the CLI", async () => {
     const backend = await start("faults", { DOUBLE_IMPORT_FAULTS: "upload-part=1,exit-after=3000" });
     expect(await backend.cli(["import", "--replace-all", "-y", zip])).toMatchObject({
       code: 1,
@@ -213,7 +213,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     expect(await backend.value("_system/cli/tableSize:default", { tableName: "kinds" })).toBe(0);
   });
 
-  test("tables cannot be counted for a while after a start, where that is asked for", async () => {
+  test("table counts can be configured to be unavailable for a while after a start", async () => {
     const backend = await start("summaries", { DOUBLE_TABLE_SUMMARIES_AFTER: "3600" });
     expect(await backend.post("_system/cli/tableSize:default", { tableName: "ingestion_runs" })).toMatchObject({
       status: 503,

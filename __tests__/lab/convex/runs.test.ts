@@ -66,7 +66,7 @@ describe("startIfIdle", () => {
   });
 });
 
-test("complete answers null for a run that is not there", async () => {
+test("complete returns null for an unknown run", async () => {
   expect(await store.call("ingestion_runs:complete", { id: "none", ...finish })).toBeNull();
 });
 

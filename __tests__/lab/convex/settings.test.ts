@@ -15,7 +15,7 @@ const s3 = {
   S3_STORAGE_SEARCH_BUCKET: "s",
 };
 
-test("the database has the instance's name, - as _; the password stays encoded", () => {
+test("the database has the instance's name with - replaced by _; the password stays encoded", () => {
   const settings = settingsFrom({
     ...base,
     ...s3,
@@ -35,7 +35,7 @@ test("the database has the instance's name, - as _; the password stays encoded",
   expect(settings.notes).toEqual([]);
 });
 
-test("TLS unless DO_NOT_REQUIRE_SSL says anything, and 128 connections", () => {
+test("uses TLS unless DO_NOT_REQUIRE_SSL is set, and 128 connections", () => {
   expect(settingsFrom({ ...base, POSTGRES_URL: "postgres://a:b@c:1" }).postgres).toMatchObject({
     tls: true,
     maxConnections: 128,
@@ -75,7 +75,7 @@ test.each([
   expect(() => settingsFrom({ ...base, ...change })).toThrow(message);
 });
 
-test("what the double does beyond the real one is off, unless it is asked for", () => {
+test("features that the real backend lacks are off by default", () => {
   expect(settingsFrom(base)).toMatchObject({
     needsDeploy: false,
     tableSummariesAfter: 0,
@@ -93,7 +93,7 @@ test("what the double does beyond the real one is off, unless it is asked for", 
   ).toMatchObject({ needsDeploy: true, tableSummariesAfter: 5, importFaults: { "fail-after": 10, "pause-ms": 2 } });
 });
 
-test("the key of upload URLs is the instance's, not its secret", () => {
+test("the key for upload URLs is stable for an instance, and differs from its secret", () => {
   const settings = settingsFrom(base);
   expect(uploadKey(settings)).toEqual(uploadKey(settingsFrom(base)));
   expect(uploadKey(settings).toString("hex")).not.toBe(secret);

@@ -27,7 +27,7 @@ const add = (newVersion: number, queryId: number) => ({
 });
 const authenticate = (value: string) => ({ type: "Authenticate", baseVersion: 0, tokenType: "Admin", value });
 
-test("versions follow each other from zero, and a query's answer comes with its set", async () => {
+test("versions are consecutive from zero, and a query's result arrives with its query set", async () => {
   const { sent, say } = client(async () => ({ state: "completed", start_ts: 7n }));
   await say({ type: "Connect" });
   await say(authenticate("right"));
@@ -48,7 +48,7 @@ test("versions follow each other from zero, and a query's answer comes with its 
   ]);
 });
 
-test("a changed answer is told once", async () => {
+test("a changed result is sent once", async () => {
   let value = "requested";
   const { sent, session, say } = client(async () => value);
   await say(add(1, 0));
@@ -65,7 +65,7 @@ test("a wrong key ends the session", async () => {
   expect(sent).toEqual([{ type: "FatalError", error: expect.stringContaining("BadAdminKey") }]);
 });
 
-test("a query that fails says so, and one that is removed is asked no more", async () => {
+test("a failing query reports its error, and a removed query is no longer run", async () => {
   let calls = 0;
   const { sent, session, say } = client(async () => {
     calls++;

@@ -18,7 +18,7 @@ function step(log: string[], name: string) {
 }
 
 describe("turns", () => {
-  test("one table: one after the other; another table: at once", async () => {
+  test("steps on one table run in sequence, and steps on different tables concurrently", async () => {
     const log: string[] = [];
     const turns = new Turns();
     const [a, b, c] = ["a", "b", "c"].map((name) => step(log, name));
@@ -33,7 +33,7 @@ describe("turns", () => {
     await Promise.all(all);
   });
 
-  test("alone waits for what runs, and holds what comes", async () => {
+  test("an exclusive step waits for running steps, and blocks later ones", async () => {
     const log: string[] = [];
     const turns = new Turns();
     const [a, b, c] = ["a", "b", "c"].map((name) => step(log, name));
@@ -75,7 +75,7 @@ describe("batches", () => {
     return { made, counts };
   }
 
-  test("what waits together is committed together, in order", async () => {
+  test("writes that are queued together are committed together, in order", async () => {
     const { made, counts } = batches();
     const order: number[] = [];
     const results = await Promise.all([1, 2, 3].map((n) => made.add(["t"], async () => (order.push(n), n))));
@@ -84,7 +84,7 @@ describe("batches", () => {
     expect(counts.transactions).toBe(1);
   });
 
-  test("the guilty one fails, the others are done", async () => {
+  test("only the faulty write fails, and the others are committed", async () => {
     const { made } = batches();
     const results = await Promise.allSettled([
       made.add(["t"], async () => 1),

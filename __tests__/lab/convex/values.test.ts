@@ -35,16 +35,16 @@ describe("the snapshot's text", () => {
     expect(fromText(text)).toEqual(value);
   });
 
-  test("what is no number has its own notation", () => {
+  test("non-finite numbers have their own notation", () => {
     expect(fromText(toText(Number.NaN))).toBeNaN();
     expect(fromText(toText({ x: -Infinity }))).toEqual({ x: -Infinity });
   });
 
-  test("a whole number inside a string is no int64", () => {
+  test("a whole number inside a string is not an int64", () => {
     expect(fromText('{"a":"x: 1, y","b":2.0}')).toEqual({ a: "x: 1, y", b: 2 });
   });
 
-  test("text that is no JSON names the place", () => {
+  test("invalid JSON is reported with its location", () => {
     expect(() => fromText('{"a":1,}')).toThrow("expected a string at character 7");
     expect(() => fromText('{"a":1} x')).toThrow("expected the end");
   });
@@ -54,7 +54,7 @@ describe("documents", () => {
   const line =
     '{"_creationTime":1712345678901.123,"_id":"k1","big":9007199254740993,"count":5,"note":"a, é\\n","price":5.0,"rate":1e-7}';
 
-  test("an imported line is kept to the letter", () => {
+  test("an imported line is kept verbatim", () => {
     expect(importedDocument(line)).toEqual({ id: "k1", creationTime: 1712345678901.123, text: line });
   });
 
@@ -78,7 +78,7 @@ describe("documents", () => {
   });
 });
 
-describe("the wire", () => {
+describe("the wire format", () => {
   test("timestamps and int64 are eight little-endian bytes in base64", () => {
     expect(encodeInt64(0n)).toBe("AAAAAAAAAAA=");
     expect(encodeInt64(1n)).toBe("AQAAAAAAAAA=");
@@ -87,7 +87,7 @@ describe("the wire", () => {
     expect(() => decodeInt64("AAAA")).toThrow("3 bytes");
   });
 
-  test("a plain number is a float, marked values are what they stand for", () => {
+  test("a plain number is a float, and tagged values are decoded to their types", () => {
     const wire = { n: 1, i: { $integer: "AQAAAAAAAAA=" }, b: { $bytes: "AQI=" }, plain: { $other: "x" } };
     expect(decodeWire(wire)).toEqual({ n: 1, i: 1n, b: new Uint8Array([1, 2]), plain: { $other: "x" } });
     expect(encodeWire(decodeWire(wire))).toEqual(wire);
@@ -98,7 +98,7 @@ describe("the wire", () => {
   });
 });
 
-test("values of all kinds have one order", () => {
+test("values of all types are totally ordered", () => {
   const ordered: (Value | undefined)[] = [
     undefined,
     null,

@@ -26,7 +26,7 @@ async function unzipped(file: Buffer): Promise<Record<string, string>> {
   return content;
 }
 
-test("what is written is read again, empty files and large ones included", async () => {
+test("written files are read back, including empty and large ones", async () => {
   const large = Array.from({ length: 40 }, (_, i) => Buffer.alloc(100_000, 64 + i));
   const file = await zipped({
     "README.md": [Buffer.from("read "), Buffer.from("me")],
@@ -41,7 +41,7 @@ test("what is written is read again, empty files and large ones included", async
   expect(file.length).toBeLessThan(100_000);
 });
 
-test("it is byte for byte what Convex's own library writes, but for the compression", async () => {
+test("the output matches Convex's own library byte for byte, except for the compression", async () => {
   const real = readFileSync(join(__dirname, "../../data/snapshot/exports/convex-export-2026-08.zip"));
   const entries = await readDirectory(ranges(real));
   const content = await unzipped(real);
@@ -60,7 +60,7 @@ test("it is byte for byte what Convex's own library writes, but for the compress
   expect(ours.length).toBe(real.length);
 });
 
-test("a damaged file is found out", async () => {
+test("a damaged file is detected", async () => {
   const file = await zipped({ a: [Buffer.from("x".repeat(1000))] });
   const changed = Buffer.from(file);
   // The CRC in the directory, 16 bytes into its only entry.
@@ -103,7 +103,7 @@ test("a directory in ZIP64 form is read", async () => {
   });
 });
 
-test("CRC-32 is the common one, over chunks", () => {
+test("CRC-32 matches the standard algorithm across chunks", () => {
   const crc = new Crc32();
   crc.update(Buffer.from("1234"));
   crc.update(Buffer.from("56789"));
@@ -111,7 +111,7 @@ test("CRC-32 is the common one, over chunks", () => {
   expect(crc32(Buffer.from("123456789"))).toBe(0xcbf43926);
 });
 
-test("lines come whole from chunks that cut them, blank ones included", async () => {
+test("lines that span chunks are reassembled, blank ones included", async () => {
   const text = Buffer.from('{"a":"é"}\n\n{"b":1}');
   async function* chunks() {
     for (const byte of text) yield Buffer.from([byte]);

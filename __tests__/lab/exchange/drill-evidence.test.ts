@@ -8,7 +8,7 @@ import { parseRequest } from "../../../lab/doubles/exchange/stream";
 
 const tick = (instance: string, at: number) => ({ kind: "tick" as const, instance, job: "gvfx-worker", at });
 
-test("a tick is understood; half of one is not", () => {
+test("a complete tick is parsed, and a partial one is not", () => {
   expect(parseRequest('{"reqType":"tick","instance":"a","job":"j","at":1.5}')).toEqual({
     kind: "tick",
     instance: "a",
@@ -19,7 +19,7 @@ test("a tick is understood; half of one is not", () => {
 });
 
 describe("record of connections", () => {
-  test("heard counts by the client's own stamp, so a buffer that empties after its death proves nothing", () => {
+  test("heardAt uses the client's own timestamp, so data flushed after the client's death is no sign of life", () => {
     const record = new ConnectionRecord();
     record.opened(1, 1_000);
     record.heard(1, tick("a", 1_500));
@@ -30,7 +30,7 @@ describe("record of connections", () => {
     ]);
   });
 
-  test("since leaves out what ended before, and keeps what is open", () => {
+  test("since omits connections that closed earlier, and keeps open ones", () => {
     const record = new ConnectionRecord();
     record.opened(1, 10);
     record.closed(1, 20);
@@ -40,14 +40,14 @@ describe("record of connections", () => {
     expect(record.since(0).map(({ openedAt }) => openedAt)).toEqual([15]);
   });
 
-  test("the oldest are given up when there are too many", () => {
+  test("the oldest connections are dropped when there are too many", () => {
     const record = new ConnectionRecord();
     for (let i = 0; i < 5_010; i++) record.opened(i, i);
     expect(record.since(0)).toHaveLength(5_000);
   });
 });
 
-test("orders since a stamp, with who sent them; a repetition counts although the first came before", async () => {
+test("lists orders since a timestamp with their senders; a duplicate counts even if the original came earlier", async () => {
   let now = 100;
   const exchange = new Exchange(
     () => [],

@@ -31,7 +31,7 @@ async function ask(
 }
 
 describe("market", () => {
-  test("who goes back in time finds an end, of candles and of funding rates", async () => {
+  test("the history of candles and funding rates is finite", async () => {
     const month = 30 * 24 * 60 * MINUTE;
     expect(candles("BTC-USDT", month, { limit: 500 }, NOW)[0].openTime).toBeGreaterThanOrEqual(LISTED_AT);
     expect(candles("BTC-USDT", MINUTE, { to: LISTED_AT - 1, limit: 500 }, NOW)).toEqual([]);
@@ -46,7 +46,7 @@ describe("market", () => {
     ).toEqual([]);
   });
 
-  test("candles are contiguous: each opens where the one before it closed, whenever they are asked for", () => {
+  test("candles are contiguous: each opens at the previous close, whenever they are requested", () => {
     fc.assert(
       fc.property(fc.constantFrom(...SYMBOLS), fc.integer({ min: 1, max: 100 }), (symbol, limit) => {
         const rows = candles(symbol, MINUTE, { limit }, NOW);
@@ -71,13 +71,13 @@ describe("market", () => {
     expect(opens({ from: NOW + MINUTE, limit: 5 })).toEqual([]);
   });
 
-  test("the newest candle is not over, and becomes what it will be", () => {
+  test("the newest candle is still open, and its close follows the price until it ends", () => {
     const open = Math.floor(NOW / MINUTE) * MINUTE;
     expect(candleAt("ETH-USDT", open, MINUTE, NOW).close).toBe(priceAt("ETH-USDT", NOW));
     expect(candleAt("ETH-USDT", open, MINUTE, NOW + MINUTE).close).toBe(priceAt("ETH-USDT", open + MINUTE));
   });
 
-  test("prices stay near where they are", () => {
+  test("prices stay within a narrow range", () => {
     fc.assert(
       fc.property(
         fc.constantFrom(...SYMBOLS),
@@ -115,7 +115,7 @@ describe("REST", () => {
     expect(body.data).toHaveLength(length);
   });
 
-  test("an unknown symbol is refused in words that the app understands, a bad interval too", async () => {
+  test("an unknown symbol or a bad interval is refused with an error that the app recognizes", async () => {
     const exchange = new Exchange(() => []);
     expect((await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=DOGE-USDT")).body.msg).toMatch(
       /not exist/,
@@ -138,7 +138,7 @@ describe("orders", () => {
     expect(exchange.orders.report().received).toBe(0);
   });
 
-  test("one that comes twice is kept twice, and is a duplicate with who sent it", async () => {
+  test("a repeated order is stored twice, and reported as a duplicate with its senders", async () => {
     const exchange = new Exchange(() => []);
     for (const source of ["10.0.0.1", "10.0.0.2"])
       expect((await ask(exchange, "POST", `${order}&${SIGNED}`, { headers: key, source })).body.code).toBe(0);
@@ -150,7 +150,7 @@ describe("orders", () => {
     });
   });
 
-  test("it is found by either id, and can be cancelled; as a form, too", async () => {
+  test("an order is found by either id and can be cancelled, also with form parameters", async () => {
     const exchange = new Exchange(() => []);
     const placed = await ask(exchange, "POST", "/openApi/swap/v2/trade/order", {
       headers: key,
@@ -183,7 +183,7 @@ describe("orders", () => {
   });
 });
 
-describe("what it says of itself", () => {
+describe("the double's own endpoints", () => {
   test("the worker's own orders can be turned off until the next reset", async () => {
     const exchange = new Exchange(() => []);
     const wanted = async () => (await ask(exchange, "GET", "/lab/worker-orders")).body;
@@ -194,7 +194,7 @@ describe("what it says of itself", () => {
     expect(await wanted()).toBe(true);
   });
 
-  test("requests by method and path, its own pages left out", async () => {
+  test("requests are counted by method and path, except those to these endpoints", async () => {
     const exchange = new Exchange(() => [{ address: "10.0.0.5", since: "2026-01-01T00:00:00.000Z", topics: 40 }]);
     await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=BTC-USDT");
     expect((await ask(exchange, "GET", "/lab/requests")).body).toEqual({
@@ -205,7 +205,7 @@ describe("what it says of itself", () => {
     });
   });
 
-  test("ids are counted across reporters, and the oldest are given up when there are too many", () => {
+  test("ids are counted across reporters, and the oldest are dropped when there are too many", () => {
     const ids = new IdCounts();
     for (let i = 0; i < 200_005; i++) ids.add(`id-${i}`, "a", NOW);
     expect(ids.add("id-200004", "b", NOW)).toBe(2);
@@ -232,7 +232,7 @@ describe("stream", () => {
     "BNB-USDT@kline_1m",
     "XRP-USDT@bookTicker",
     "XRP-USDT@lastPrice",
-  ])("%s is there, and a message says of which kind it is", (dataType) => {
+  ])("%s is a known topic, and its messages state their type", (dataType) => {
     expect(topicOf(dataType)!.message(NOW)).toMatchObject({ code: 0, dataType });
   });
 
@@ -244,9 +244,9 @@ describe("stream", () => {
     "BTC-USDT@ticker@100ms",
     "BTC-USDT",
     "",
-  ])("%s is not", (dataType) => expect(topicOf(dataType)).toBeUndefined());
+  ])("%s is not a known topic", (dataType) => expect(topicOf(dataType)).toBeUndefined());
 
-  test("a beat that comes late sends the newest state once, and every trade", () => {
+  test("a late timer tick sends the newest state once, and every trade", () => {
     const late = NOW - (NOW % 500) + 1_600;
     expect(dueTimes(topicOf("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 100)]);
     expect(dueTimes(topicOf("BTC-USDT@trade")!, late - 1_600, late)).toHaveLength(3);
@@ -265,7 +265,7 @@ describe("stream", () => {
   });
 });
 
-test("alerts and the dead-man's signal are kept, with whether a token came along and never which", async () => {
+test("alerts and dead-man's signals are recorded with whether they had a token, but never the token itself", async () => {
   const sink = new AlertSink();
   const send = (method: string, path: string, init: RequestInit = {}) =>
     sink.answer(new Request(`http://alerts.test${path}`, { method, ...init }), "10.0.0.3", NOW);

@@ -76,7 +76,7 @@ describe("pages of the frontend's double", () => {
     expect(await page.text()).toContain("This is the lab's double of the frontend");
   });
 
-  it("are only these three, and only read", async () => {
+  it("are limited to these three, and are read-only", async () => {
     expect((await ask("/ops")).status).toBe(404);
     expect((await ask("/gold", { method: "POST" })).status).toBe(405);
     expect(await (await ask("/gold", { method: "HEAD" })).text()).toBe("");
@@ -102,7 +102,7 @@ describe("proxy of the frontend's double", () => {
     });
   });
 
-  it("keeps a token that the browser brought", async () => {
+  it("keeps a token that the browser sent", async () => {
     await ask("/api/backend/ops/alerts", { headers: { authorization: "Bearer own" } });
     expect(seen[0].headers.authorization).toBe("Bearer own");
   });
@@ -137,7 +137,7 @@ describe("proxy of the frontend's double", () => {
     ]);
   });
 
-  it("goes to port 8787 of the host that was asked when no address is configured, then to localhost", () => {
+  it("without a configured address, tries port 8787 of the requested host, then localhost", () => {
     const request = new Request("http://gold.example:3000/api/backend/health?a=b", {
       headers: { "x-forwarded-host": "shown.example:443, inner" },
     });

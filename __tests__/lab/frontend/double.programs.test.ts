@@ -52,7 +52,7 @@ describeWithEngine(
       await until(async () => (await fetch(health)).status === 200, "it is loaded");
     });
 
-    test("pages show what the environment says, and the proxy goes where it says", async () => {
+    test("pages and the proxy target follow the environment variables", async () => {
       await until(async () => (await fetch(pages)).ok, "it listens");
       const page = await (await fetch(`${pages}/gold`)).text();
       expect(await (await fetch(pages + /src="([^"]+)"/.exec(page)![1])).text()).toContain("Gold-USDT");
@@ -63,11 +63,11 @@ describeWithEngine(
       });
     });
 
-    test("the proxy gives up after its limit", async () => {
+    test("the proxy times out after its limit", async () => {
       expect((await train(pages, "/api/backend/training/run", 8000)).status).toBe(504);
     });
 
-    test("both finish what is in flight when they are told to stop", async () => {
+    test("both finish requests in flight when they are stopped", async () => {
       const [through, direct] = [
         train(pages, "/api/backend/training/run", 2500),
         train(await rl.url(9101), "/training/run", 4000),

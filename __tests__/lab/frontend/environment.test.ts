@@ -31,7 +31,7 @@ describe("settings of the frontend's double", () => {
     ).toThrow(/API_BASE_URL is ""[\s\S]*BACKEND_PROXY_TIMEOUT_MS is "soon"[\s\S]*NEXT_PUBLIC_API_TOKEN is forbidden/);
   });
 
-  it("looks only at the keys of the service", () => {
+  it("checks only the service's own keys", () => {
     expect(contractBreaches("frontend", { CONVEX_URL: "nonsense", PATH: "" })).toEqual([]);
     expect(contractBreaches("api", { TIMESCALE_URL: "postgres://a/b" })).toEqual([
       expect.stringContaining("CONVEX_URL is required by api and missing"),

@@ -50,7 +50,7 @@ describeWithEngine("the legacy host's double", ["oven/bun:1-debian", "debian:boo
   });
   afterAll(() => containers.remove());
 
-  test("everything runs, hand-started, and reaches each other", async () => {
+  test("all hand-started processes run and reach each other", async () => {
     expect(await states()).toEqual(["running", "running", "running"]);
     expect((await fetch(`${await host.url(8787)}/ops/alerts`)).status).toBe(401);
     expect((await fetch(`${await host.url(3000)}/api/backend/ops/alerts`)).status).toBe(200);
@@ -72,7 +72,7 @@ describeWithEngine("the legacy host's double", ["oven/bun:1-debian", "debian:boo
     expect(await host.docker("top")).toContain("/usr/sbin/sshd -D -e -p 22 [listener]");
   });
 
-  test("a restart keeps data and settings, and starts what ran", async () => {
+  test("a restart keeps data and settings, and starts the processes that were running", async () => {
     await convex("mutation", "data:write", { table: "notes", action: "insert", payload: { id: "n", text: "kept" } });
     await host.asTrader(`sed -i "s#^CONVEX_URL=.*#CONVEX_URL='http://localhost:3210'#" backend/.env`);
     await noticed();
@@ -85,7 +85,7 @@ describeWithEngine("the legacy host's double", ["oven/bun:1-debian", "debian:boo
     expect(await host.asTrader("grep ^CONVEX_URL backend/.env")).toBe("CONVEX_URL='http://localhost:3210'");
   });
 
-  test("a worker that was stopped is not brought back by a power cut, and the rest is", async () => {
+  test("after a power cut, a stopped worker stays stopped and the other processes restart", async () => {
     await host.asTrader('kill "$(cat .pids/backend-jobs.pid)"');
     await noticed();
     await host.docker("kill");
@@ -114,7 +114,7 @@ const TIMING = {
 };
 
 describeWithEngine(
-  "the hand-started worker below its lease",
+  "the hand-started worker under its lease",
   ["oven/bun:1-debian", "debian:bookworm-slim", CONSUL],
   () => {
     const network = `gvfx-contain-${process.pid}`;
@@ -198,7 +198,7 @@ describeWithEngine(
       rmSync(folder, { recursive: true, force: true });
     });
 
-    test("runs while it holds the lease, as trader, in a PID namespace of its own", async () => {
+    test("runs while it holds the lease, as trader, in its own PID namespace", async () => {
       await until(async () => (await workers()) === 1, "the worker runs");
       expect(await holder()).toContain("legacy on lab-node");
       const [wrapper, worker] = (
@@ -211,7 +211,7 @@ describeWithEngine(
       expect(user).toBe("trader");
     });
 
-    test("ends when the other side is made the owner, and is back when it is given back", async () => {
+    test("stops when the other side becomes the owner, and restarts when ownership returns", async () => {
       await kv("put", KEYS.owner, "nomad");
       await until(async () => (await workers()) === 0, "the worker has ended");
       expect(await asTrader("scripts/one-process.sh status worker")).toMatch(/^worker running/);
@@ -219,7 +219,7 @@ describeWithEngine(
       await until(async () => (await workers()) === 1, "the worker is back");
     });
 
-    test("is ended by its pid file, and gives the lease back before that is said", async () => {
+    test("is stopped through its pid file, and releases the lease before the stop is reported", async () => {
       expect(await asTrader("scripts/stop-worker.sh")).toBe("worker stopped");
       expect(await workers()).toBe(0);
       expect(await holder()).not.toMatch(/^Session +[0-9a-f]{8}/m);
@@ -227,12 +227,12 @@ describeWithEngine(
       await until(async () => (await workers()) === 1, "the worker is back");
     });
 
-    test("dies with the lease's program, even if that is killed", async () => {
+    test("dies with the lease program, even if that program is killed", async () => {
       await asTrader('kill -KILL "$(cat .pids/backend-jobs.pid)"; sleep 0.5');
       expect(await workers()).toBe(0);
     });
 
-    test("is not started where it could outlive it, and the log says what to do", async () => {
+    test("is not started where it could outlive the lease program, and the log gives a fix", async () => {
       await startHost(plain);
       const log = () => docker("exec", plain, "cat", "/home/trader/tv-goldviewfx/backend-jobs.log");
       await until(async () => (await log()).includes("cannot-contain"), "the lease's program has looked around");

@@ -29,7 +29,7 @@ describe("env files of the legacy host's double", () => {
     });
   });
 
-  it("take LEGACY_ENV_* where the contract says it belongs; what no contract names is the backend's", () => {
+  it("route LEGACY_ENV_* according to the contracts; unknown keys go to the backend", () => {
     const { backend, frontend, convex } = legacyEnvironment(
       {
         LEGACY_ENV_API_TOKEN: "t",
@@ -71,7 +71,7 @@ describe("env files of the legacy host's double", () => {
     });
   });
 
-  it("are refused with a port that is none", () => {
+  it("are refused with an invalid port", () => {
     for (const given of ["", "0", "8787x", "65535"])
       expect(() => legacyEnvironment({ LEGACY_PORT_API: given }, SECRET)).toThrow(
         /LEGACY_PORT_API is ".*": it must be a port, 1 to 65534/,
@@ -86,7 +86,7 @@ describe("env files of the legacy host's double", () => {
     );
   });
 
-  it("say to bash exactly what was given", () => {
+  it("give bash exactly the values that were set", () => {
     const value = "a 'quoted' $HOME `id` \\ \"text\"";
     expect(execFileSync("bash", ["-c", `${envFile({ KEY: value })}printf %s "$KEY"`], { encoding: "utf8" })).toBe(
       value,

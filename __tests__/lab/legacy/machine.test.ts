@@ -7,7 +7,7 @@ import { labMachines } from "../../../scripts/systems/lab/machines";
 
 const made = { image: "gvfx-lab/legacy:lab", login: { filesOf: () => [] } as unknown as LabSsh };
 
-test("the legacy host's container allows what a Linux host allows a user, and gives no rights beyond", () => {
+test("the legacy host's container allows what a Linux host allows a user, and nothing more", () => {
   const environment = loadEnvironment("lab");
   const { lab } = environment;
   if (!lab) throw new Error("the environment lab has no section lab");

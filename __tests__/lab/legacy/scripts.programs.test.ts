@@ -81,7 +81,7 @@ async function said(name: string, text: string): Promise<void> {
 }
 
 describe("daemonize-backend.sh", () => {
-  it("starts all three with the env file and the RL port of its URL, and says which PIDs they have", async () => {
+  it("starts all three with the env file and the RL port of its URL, and prints their PIDs", async () => {
     const { status, stdout } = run("daemonize-backend.sh", "start");
     expect(status).toBe(0);
     expect(stdout).toBe(
@@ -96,7 +96,7 @@ describe("daemonize-backend.sh", () => {
     });
   });
 
-  it("leaves alone what runs", () => {
+  it("leaves running processes alone", () => {
     run("daemonize-backend.sh", "start");
     const worker = pidOf("backend-jobs");
     expect(run("daemonize-backend.sh", "start").stdout).toContain(`Worker already running (PID ${worker})`);
@@ -123,7 +123,7 @@ describe("daemonize-backend.sh", () => {
     for (const name of ["backend-api", "backend-jobs", "rl-service"]) await said(name, "ended late");
   });
 
-  it("exits 0 for a status of what is stopped, and 1 for what it does not know", () => {
+  it("exits 0 for the status of stopped processes, and 1 for an unknown argument", () => {
     expect(run("daemonize-backend.sh", "status")).toMatchObject({
       status: 0,
       stdout: "API stopped\nWorker stopped\nRL service stopped\n",
@@ -136,7 +136,7 @@ describe("daemonize-backend.sh", () => {
 });
 
 describe("docs/guides/legacy-lease.md", () => {
-  it("says how to make daemonize-backend.sh start the worker below its lease, with pid file, status and stop as before", async () => {
+  it("says how to make daemonize-backend.sh start the worker under its lease, with pid file, status and stop as before", async () => {
     const command =
       /^sed -i.*$/m.exec(readFileSync(join(__dirname, "../../../docs/guides/legacy-lease.md"), "utf8"))?.[0] ?? "";
     expect(spawnSync("bash", ["-c", command], { cwd: checkout, encoding: "utf8" })).toMatchObject({
@@ -176,14 +176,14 @@ describe("the other scripts of the legacy host", () => {
     await said("frontend", "got TERM");
   });
 
-  it("stop Convex by SIGINT, the one signal that it heeds", async () => {
+  it("stop Convex by SIGINT, the only signal that it handles", async () => {
     run("start-convex.sh");
     await said("convex", "MARK=of convex");
     run("stop-convex.sh");
     await said("convex", "got INT");
   });
 
-  it("start the worker below its lease where settings are named, and stop it by the same pid file, once it has ended", async () => {
+  it("start the worker under its lease when settings are configured, and stop it by the same pid file, waiting until it exits", async () => {
     // The lease program gives the worker a grace period, here 0.6 s.
     program(
       "bun",
@@ -205,7 +205,7 @@ describe("the other scripts of the legacy host", () => {
     expect(pidOf("backend-jobs")).toBeUndefined();
   });
 
-  it("give nobody else a lease, and take the program from where it is said to be", async () => {
+  it("run only the worker under a lease, and use the configured path of the lease program", async () => {
     appendFileSync(
       join(checkout, "backend/.env"),
       "WORKER_LEASE_SETTINGS='/etc/lease.json'\nWORKER_LEASE_PROGRAM='/opt/lease.mjs'\n",
@@ -217,7 +217,7 @@ describe("the other scripts of the legacy host", () => {
     expect(log("backend-api")).not.toContain("lease");
   });
 
-  it("know no other process", () => {
+  it("refuse an unknown process", () => {
     expect(run("one-process.sh", "start", "everything")).toMatchObject({ status: 2, stdout: "" });
     expect(run("one-process.sh", "pause", "api").status).toBe(2);
     expect(readdirSync(join(checkout, ".pids"))).toEqual([]);
@@ -225,7 +225,7 @@ describe("the other scripts of the legacy host", () => {
 });
 
 describe("the double of uv", () => {
-  it("refuses what it does not stand for, and says what it is", () => {
+  it("refuses unsupported commands, and identifies itself as a double", () => {
     const { status, stderr } = spawnSync(uv, ["sync"], { encoding: "utf8" });
     expect([status, stderr]).toEqual([2, expect.stringContaining("uv (double)")]);
   });

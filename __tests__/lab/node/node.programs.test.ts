@@ -138,7 +138,7 @@ describeWithEngine("a node of the lab", () => {
     ).toThrow(/Permission denied \(publickey\)/);
   });
 
-  test("what is killed comes back", async () => {
+  test("restarts a killed service", async () => {
     const pid = () => node.sh("pgrep -x dockerd").out;
     const before = pid();
     node.sh("systemctl kill -s KILL --kill-whom main docker");
@@ -166,7 +166,7 @@ describeWithEngine("a node of the lab", () => {
     expect(node.fetch(8099)).toBe("hello");
   });
 
-  test.each(["restart", "kill"] as const)("comes back after docker %s, with what was enabled", async (how) => {
+  test.each(["restart", "kill"] as const)("comes back after docker %s, with its enabled units", async (how) => {
     const took = node.restart(how);
     await node.booted();
     // Docker's grace period is ten seconds. The inner container that ignores its signal must not use it up.

@@ -71,7 +71,7 @@ describe("health of the RL service's double", () => {
 });
 
 describe("calls of the RL service's double", () => {
-  it("are those that the contract decides on, each for every pair of the default catalog", async () => {
+  it("are those that the contract specifies, and work for every pair of the default catalog", async () => {
     expect([...RL_PATHS].sort()).toEqual(RL_SERVICE_WRITES.map((w) => w.path).sort());
     for (const pair of allPairs(DEFAULT_CATALOG)) {
       expect(
@@ -103,7 +103,7 @@ describe("calls of the RL service's double", () => {
     expect((await call(service(), "/elsewhere")).status).toBe(404);
   });
 
-  it("train for as long as the timesteps say, and make an artifact that inference takes", async () => {
+  it("train for a time that depends on the timesteps, and produce an artifact that inference accepts", async () => {
     const target = service({ DOUBLE_TRAINING_MS_PER_1000_TIMESTEPS: "50" });
     const trained = await call(target, "/training/run", {
       pair: "BTC-USDT",
@@ -146,7 +146,7 @@ describe("calls of the RL service's double", () => {
     });
   });
 
-  it("want data to train on", async () => {
+  it("require data to train on", async () => {
     expect(await call(service(), "/training/run", { pair: "BTC-USDT", ...PERIOD })).toEqual({
       status: 400,
       body: { detail: "dataset_features are required for training" },
@@ -156,7 +156,7 @@ describe("calls of the RL service's double", () => {
     );
   });
 
-  it("want a model when they are strict, and hold when the risk limits leave no room", async () => {
+  it("require a model in strict mode, and hold when the risk limits leave no room", async () => {
     const body = {
       pair: "BTC-USDT",
       market: { pair: "BTC-USDT", candles: candles(100, 10) },
@@ -213,7 +213,7 @@ describe("calls of the RL service's double", () => {
 });
 
 describe("settings of the RL service's double", () => {
-  it("refuse what breaks the contract, all at once", () => {
+  it("refuse all contract violations at once", () => {
     expect(() =>
       rlServiceSettings({ RL_SERVICE_PORT: "x", RL_HEALTH_REQUIRE_ML: "maybe", DOUBLE_LOAD_MS: "-1" }),
     ).toThrow(/RL_SERVICE_PORT is "x"[\s\S]*RL_HEALTH_REQUIRE_ML is "maybe"[\s\S]*DOUBLE_LOAD_MS is "-1"/);

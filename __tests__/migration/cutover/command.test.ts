@@ -19,7 +19,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const cutover = (...args: readonly string[]) => operator.types(...args);
 
-test("there and back, with status in between", async () => {
+test("cuts over and rolls back, with a status in between", async () => {
   await operator.reads("never begun", "status");
   await operator.reads("", "run");
   await operator.reads("done", "status");
@@ -33,7 +33,7 @@ test("a plan shows every step and changes nothing", async () => {
   expect([ledger.texts, world.changes]).toEqual([[], []]);
 });
 
-test("what stands in the way is said all at once, and nothing is begun", async () => {
+test("all blockers are reported at once, and nothing is started", async () => {
   operator.dataMove = "none";
   await operator.reads("the data was not moved", "run");
   expect(JSON.parse((await cutover("plan", "--json")).out)).toEqual({
@@ -44,7 +44,7 @@ test("what stands in the way is said all at once, and nothing is begun", async (
   expect(ledger.texts).toEqual([]);
 });
 
-test("a gate that fails stops it with what mends it and the ways on; one that is inconclusive has a status of its own", async () => {
+test("a failed gate stops the run with a fix and the next options; an inconclusive gate has its own exit status", async () => {
   world.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
   await operator.reads("a gate that fails", "run");
   await operator.reads("", "status");
@@ -55,7 +55,7 @@ test("a gate that fails stops it with what mends it and the ways on; one that is
   expect((await cutover("status", "--json")).out).toContain('"reason": "no model is trained yet"');
 });
 
-test("planted: no reason opens a gate that may not be accepted", async () => {
+test("planted: a gate that may not be accepted cannot be overridden with a reason", async () => {
   world.planted.doctor = { verdict: "inconclusive", detail: "a node does not answer", mend: "log in" };
   expect((await cutover("run")).out).not.toContain("--accept");
   const accept = ["--accept", "preflight=it will be fine", "--accept", "smok=typo"];
@@ -63,12 +63,12 @@ test("planted: no reason opens a gate that may not be accepted", async () => {
   await expect(cutover("run", "--accept", "smoke=")).rejects.toMatchObject({ code: "commander.invalidArgument" });
 });
 
-test("a trigger stops it before a step, with the way back first", async () => {
+test("a trigger stops the run before a step, and the rollback is suggested first", async () => {
   world.planted.triggers = { verdict: "fail", detail: "apiErrorRatio: 0.2", mend: "" };
   expect((await operator.reads("a roll-back is due", "run")).status).toBe(1);
 });
 
-test("a second operator is refused with who is at it", async () => {
+test("a second operator is refused with the name of the first", async () => {
   ledger.holder = { held: false, who: "trader@desk, process 9", since: "2026-01-01T11:00:00.000Z" };
   await operator.reads("somebody is at it", "run");
   expect(ledger.texts).toEqual([]);
@@ -84,7 +84,7 @@ test("a lost lock is reported as such, and the same command resumes", async () =
   expect(await cutover("run")).toMatchObject({ status: 0 });
 });
 
-test("interrupted with no worker anywhere, it says so, here and from another machine", async () => {
+test("an interrupt while no worker runs is reported as such, here and on another machine", async () => {
   await cutover("run");
   world.before = async (call) => {
     if (call === "legacy.start worker") throw new Error("the connection is lost");
@@ -97,12 +97,12 @@ test("interrupted with no worker anywhere, it says so, here and from another mac
   expect([world.most, operator.kv.value]).toEqual([1, undefined]);
 });
 
-test("a data move that stands still on another machine is said here too", async () => {
+test("a data move that is suspended on another machine is reported here too", async () => {
   await (await claimsIn(operator.kv).take("data-move", "m1")).suspend();
   expect((await operator.reads("a data move has not ended", "status")).status).toBe(1);
 });
 
-test("data that a roll-back left where it was can be asked back afterwards", async () => {
+test("data that a rollback left in place can be moved back afterwards", async () => {
   await cutover("run");
   await cutover("roll-back");
   await operator.reads("rolled back already", "roll-back");
@@ -141,19 +141,19 @@ test("the status of a finished cutover says so when Consul cannot confirm it", a
   });
 });
 
-describe("a plan that was kept", () => {
+describe("a saved plan", () => {
   let file: string;
   beforeEach(async () => {
     file = join(folder, "plan.json");
     expect(await cutover("plan", "--save", file)).toMatchObject({ status: 0 });
   });
 
-  test("is done exactly, once", async () => {
+  test("is executed exactly as saved, and only once", async () => {
     expect(await cutover("run", "--plan", file)).toMatchObject({ status: 0 });
     expect((await operator.reads("a plan of the way forward", "roll-back", "--plan", file)).status).toBe(2);
   });
 
-  test("planted: is refused once the ledger has moved on, with what happened since", async () => {
+  test("planted: is refused once the ledger has advanced, listing the newer entries", async () => {
     // Creates a second plan from the same ledger, one second later.
     world.now += 1_000;
     world.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };

@@ -29,7 +29,7 @@ test("the evidence names the move, and the move's folder has its snapshot", () =
   expect(readDataMove({ verdict: "pass", record: "{}" }, folder).snapshot).toBeUndefined();
 });
 
-test("planted: a snapshot that is gone, or not whole, is not kept", async () => {
+test("planted: a missing or damaged snapshot does not count as kept", async () => {
   const path = join(folder, "legacy.zip");
   const check = (problems: number) => () =>
     Promise.resolve({
@@ -43,7 +43,7 @@ test("planted: a snapshot that is gone, or not whole, is not kept", async () => 
 
 const noEvidence = () => Promise.resolve({ verdict: undefined, record: undefined });
 
-test("nothing to undo on this machine is a failure that says how to see where it is", async () => {
+test("fails when this machine has no move to undo, and says how to find the move", async () => {
   expect(await dataBack({ folder, kept: [], evidence: noEvidence, mover: never, commands })).toMatchObject({
     verdict: "fail",
     mend: expect.stringContaining(commands.status),
@@ -80,13 +80,13 @@ describe("after a move that was refused", () => {
     refused("m2");
   });
 
-  test("legacy has its data back by the move that it went with", async () => {
+  test("legacy's data is restored by undoing the move that transferred it", async () => {
     expect(await back()).toMatchObject({ verdict: "pass", detail: expect.stringContaining(join(folder, "m1")) });
     expect(world.state.files["backend/.env"]).toContain("CONVEX_URL='http://127.0.0.1:3210'");
     expect(await back()).toMatchObject({ verdict: "pass", detail: expect.stringMatching(/\bm1\b/) });
   });
 
-  test("planted: it does not, when its own Convex has lost what was kept", async () => {
+  test("planted: the undo fails when legacy's own Convex has lost rows of the snapshot", async () => {
     world.state.source.rows.trades.pop();
     expect(await back()).toMatchObject({
       verdict: "fail",
@@ -95,7 +95,7 @@ describe("after a move that was refused", () => {
     expect(world.state.running).toEqual({ worker: true, api: true });
   });
 
-  test("planted: a move of another machine is not taken for one of this", async () => {
+  test("planted: another machine's move is not mistaken for this machine's", async () => {
     world.state.evidence = { verdict: "pass", record: '{"move":"m9"}' };
     expect(await back()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("m9") });
   });

@@ -31,7 +31,7 @@ test("planted: a removed entry is named, and so is a changed one", async () => {
   expect(() => readChain(["{}"])).toThrow(problem("unknown-entry", { entry: 1 }));
 });
 
-test("a hash is of what a value says, with its keys in any order", () => {
+test("a hash depends on a value's content, not on its key order", () => {
   expect(sha256({ a: 1, b: { c: [1, { d: 2, e: 3 }] } })).toBe(sha256({ b: { c: [1, { e: 3, d: 2 }] }, a: 1 }));
   fc.assert(
     fc.property(

@@ -6,7 +6,7 @@ import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command
 
 const result = (title: string, outcome: Outcome) => ({ id: title, title: `server-1: ${title}`, outcome });
 
-test("all checks pass, or every one that does not is named with what mends it", () => {
+test("passes when all checks pass, and otherwise names each failed check with its fix", () => {
   const [ahead, silent] = [fail("3 s ahead", "start chrony"), inconclusive("no answer", "log in")];
   expect(foldChecks([result("clock", pass("0 ms")), result("disk", pass("fast"))], "gvfx doctor")).toEqual(
     pass(expect.stringMatching(/^2 /) as string),
@@ -27,7 +27,7 @@ test("all checks pass, or every one that does not is named with what mends it", 
   );
 });
 
-test("no check at all passes nothing, and more than a few are counted", () => {
+test("an empty list of checks does not pass, and more than a few are counted instead of listed", () => {
   expect(foldChecks([], "gvfx doctor").verdict).toBe("inconclusive");
   const many = Array.from({ length: 9 }, (_, index) => result(`check ${index}`, fail("bad", "fix it")));
   expect(foldChecks(many, "gvfx doctor")).toMatchObject({
@@ -56,7 +56,7 @@ const report = (verdict: CoverageReport["verdict"], cells: CoverageReport["cells
   cells,
 });
 
-test("coverage: what lacks data is named, what could not be judged is neither good nor bad", () => {
+test("coverage: missing data is named, and data that could not be judged is inconclusive", () => {
   expect(
     coverageOutcome(report("pass", [cell("pass", [])]), {
       coverage: "gvfx data coverage",

@@ -32,7 +32,7 @@ test("success: every step is recorded before and after", async () => {
   expect(ledger.holder).toBeUndefined();
 });
 
-test("killed before or after any entry, the same command comes to the same end, and nothing is changed twice", async () => {
+test("after a kill before or after any entry, the same command reaches the same end state, and nothing is changed twice", async () => {
   const whole = new MemoryLedger();
   await run(whole, new World());
   for (let point = 0; point < whole.texts.length; point++) {
@@ -51,7 +51,7 @@ test("killed before or after any entry, the same command comes to the same end, 
   }
 });
 
-test("killed at any step of a plan that is kept in a file, that plan goes on where it was", async () => {
+test("a plan saved in a file resumes where it was after a kill at any step", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = () =>
     runCutover({
@@ -77,7 +77,7 @@ test("killed at any step of a plan that is kept in a file, that plan goes on whe
   expect(ledger.lines().filter((line) => line === "began preflight")).toHaveLength(1);
 });
 
-describe("a gate that does not pass holds", () => {
+describe("a gate that does not pass stops the cutover", () => {
   test.each(FORWARD.flatMap(({ id }) => (["fail", "inconclusive"] as const).map((verdict) => [id, verdict] as const)))(
     "%s: %s",
     async (id, verdict) => {
@@ -98,13 +98,13 @@ describe("a gate that does not pass holds", () => {
     },
   );
 
-  test("an inconclusive one is gone past with a reason where that is allowed, and the reason is kept", async () => {
+  test("an inconclusive gate can be accepted with a reason where that is allowed, and the reason is recorded", async () => {
     world.outcomes.set("smoke", { verdict: "inconclusive", detail: "no data", mend: "wait" });
     expect(await run(ledger, world, { accept: { smoke: "the exchange is closed" } })).toEqual({ outcome: "finished" });
     expect(ledger.lines()).toContain("accepted smoke: the exchange is closed");
   });
 
-  test("planted: neither a failed gate nor one that others rely on is gone past", async () => {
+  test("planted: neither a failed gate nor one that others rely on can be accepted", async () => {
     world.outcomes.set("smoke", { verdict: "fail", detail: "500", mend: "mend" });
     expect(await run(ledger, world, { accept: { smoke: "never mind" } })).toMatchObject({
       outcome: "stopped",
@@ -121,7 +121,7 @@ describe("a gate that does not pass holds", () => {
     expect(world.traffic).toBe("legacy");
   });
 
-  test("what throws could not be judged", async () => {
+  test("a gate that throws is inconclusive", async () => {
     const steps = STEPS.map((step) =>
       step.id === "smoke" ? { ...step, perform: () => Promise.reject(new Error("ECONNRESET")) } : step,
     );
@@ -147,7 +147,7 @@ describe("a gate that does not pass holds", () => {
 });
 
 describe("roll-back triggers", () => {
-  test("are looked at before every step, and one that fails lets none begin", async () => {
+  test("are checked before every step, and a failed one prevents the step", async () => {
     for (const [index, { id }] of FORWARD.entries()) {
       ledger = new MemoryLedger();
       world = new World();
@@ -167,7 +167,7 @@ describe("roll-back triggers", () => {
     }
   });
 
-  test("do not hold a roll-back up", async () => {
+  test("do not block a rollback", async () => {
     await run(ledger, world);
     expect(
       await run(ledger, world, {
@@ -179,7 +179,7 @@ describe("roll-back triggers", () => {
   });
 });
 
-test("a roll-back from every step of the way, whether it was killed there or stopped, ends where it began; and there and back again", async () => {
+test("a rollback after a kill or a stop at any step restores the initial state, and the cycle can be repeated", async () => {
   for (const { id } of FORWARD) {
     ledger = new MemoryLedger();
     world = new World();
@@ -194,7 +194,7 @@ test("a roll-back from every step of the way, whether it was killed there or sto
   }
 });
 
-test("the data goes back when it is asked for alone", async () => {
+test("the data is moved back only on request", async () => {
   await run(ledger, world);
   await run(ledger, world, { direction: "roll-back" });
   expect(ledger.lines()).not.toContain("began data-back");
@@ -204,7 +204,7 @@ test("the data goes back when it is asked for alone", async () => {
   expect(ledger.lines().at(-2)).toBe(`ended ${ROLL_BACK.at(-1)!.id}: pass`);
 });
 
-test("a second operator is refused, and told who works and since when", async () => {
+test("a second operator is refused, with the lock's holder and start time", async () => {
   ledger.holder = { held: false, who: "other@desk, process 7", since: "2026-01-01T11:00:00.000Z" };
   expect(await run(ledger, world)).toEqual({ outcome: "refused", why: "locked", holder: ledger.holder });
   expect(ledger.texts).toEqual([]);
@@ -230,7 +230,7 @@ test("a plan that is older than another operator's steps is refused, and those s
   expect([ledger.texts.length, world.changes]).toEqual([before, []]);
 });
 
-test("planted: of two that got past the lock, the one whose entry comes second ends", async () => {
+test("planted: of two operators that got past the lock, the one whose entry comes second stops", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = (writes: MemoryLedger) =>
     runCutover({
@@ -250,7 +250,7 @@ test("planted: of two that got past the lock, the one whose entry comes second e
   expect(both.find(({ status }) => status === "rejected")).toMatchObject({ reason: { name: "LedgerMoved" } });
 });
 
-test("Ctrl-C ends between two steps, and in one; the same command goes on", async () => {
+test("Ctrl-C stops the run between steps or during one, and the same command resumes", async () => {
   const controller = new AbortController();
   ledger.afterAppend = (body) =>
     Promise.resolve(void (body.kind === "ended" && body.step === "give-worker" && controller.abort()));
@@ -262,7 +262,7 @@ test("Ctrl-C ends between two steps, and in one; the same command goes on", asyn
   expect(await run(ledger, world)).toEqual({ outcome: "finished" });
 });
 
-test("a step that this version does not know is named, before it is reached by chance", async () => {
+test("a step that this version does not know is reported before execution reaches it", async () => {
   const plan = { ...planOf(planCutover(inputs([]))), steps: ["preflight", "no-such-step"] };
   await expect(
     runCutover({

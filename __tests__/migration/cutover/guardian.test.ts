@@ -31,7 +31,7 @@ const start = (n: number): GuardianEntry => ({ kind: "start", at: minute(n) });
 const read = (entries: readonly GuardianEntry[], now: number) =>
   readGuardian(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
 
-test("nothing written is no verdict, and endless silence", () => {
+test("no entries means no verdict, and unbounded silence", () => {
   expect(read([], 0)).toEqual({ verdict: undefined, wellSince: undefined, silentFor: Infinity, failing: [] });
   expect(triggersOf(read([], 0), SILENT, "roll back")).toMatchObject({
     verdict: "inconclusive",
@@ -39,13 +39,13 @@ test("nothing written is no verdict, and endless silence", () => {
   });
 });
 
-test("well since its first entry, while summaries keep coming", () => {
+test("healthy since the first entry, while summaries keep arriving", () => {
   const seen = read([start(0), summary(5), summary(15), summary(25)], 30);
   expect(seen).toEqual({ verdict: "pass", wellSince: minute(0), silentFor: 300, failing: [] });
   expect(triggersOf(seen, SILENT, "roll back")).toMatchObject({ verdict: "pass" });
 });
 
-test("a trigger that fails, and one that recovers: well since then", () => {
+test("a failed trigger is reported, and healthy time counts from its recovery", () => {
   const failing = [start(0), summary(5), verdict(7, "apiErrorRatio", "fail"), summary(15, { apiErrorRatio: "fail" })];
   expect(read(failing, 16)).toMatchObject({
     verdict: "fail",
@@ -64,7 +64,7 @@ test("a trigger that fails, and one that recovers: well since then", () => {
   });
 });
 
-test("silence in between begins it anew, and silence now is not well", () => {
+test("a past silence restarts the healthy time, and a current silence is not healthy", () => {
   expect(read([summary(0), summary(10), summary(26), summary(36)], 40).wellSince).toBe(minute(26));
   const silent = read([summary(0), summary(10)], 26);
   expect(silent).toMatchObject({ wellSince: undefined, silentFor: 960 });
@@ -74,13 +74,13 @@ test("silence in between begins it anew, and silence now is not well", () => {
   });
 });
 
-test("a guardian that was started anew has judged nothing yet; what failed before it is not forgotten by the clock", () => {
+test("a restarted guardian is inconclusive, and healthy time counts from the restart, not from before an earlier failure", () => {
   const seen = read([summary(0), verdict(2, "apiErrorRatio", "fail"), start(4)], 5);
   expect(seen).toMatchObject({ verdict: "inconclusive", wellSince: minute(4), failing: [] });
   expect(triggersOf(seen, SILENT, "roll back")).toMatchObject({ verdict: "inconclusive" });
 });
 
-test("an entry without a verdict of some trigger leaves that one unknown", () => {
+test("an entry without a verdict for some trigger leaves that trigger unknown", () => {
   expect(read([{ kind: "summary", at: minute(0), apiErrorRatio: "pass: x" }], 1).verdict).toBe("inconclusive");
   expect(guardianEntry({ kind: "summary" })).toBeUndefined();
   expect(guardianEntry({ kind: "start", at: minute(0), mode: "act" })).toMatchObject({ kind: "start" });

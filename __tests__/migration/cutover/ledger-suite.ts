@@ -63,7 +63,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     );
   });
 
-  test("of two that write the same entry one is refused, and nothing is rewritten", async () => {
+  test("of two clients that write the same entry, one is refused, and nothing is rewritten", async () => {
     const both = await Promise.allSettled([
       ledger().append(EMPTY, { kind: "began", step: "a" }),
       ledger("other@desk", 2).append(EMPTY, { kind: "began", step: "b" }),
@@ -73,7 +73,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     expect(await ledger().entries()).toHaveLength(1);
   });
 
-  test("a second operator is told who works and since when; released, it is theirs", async () => {
+  test("a second operator sees the lock's holder and start time, and gets the lock once it is released", async () => {
     const held = await ledger().lock();
     if (!held.held) throw new Error("the lock is not free");
     const other = ledger("other@desk", 2);
@@ -88,7 +88,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     if (theirs.held) await theirs.release();
   });
 
-  test("killed here, the next run of this machine goes on at once; another machine waits until Nomad has seen it", async () => {
+  test("after a kill, the same machine's next run gets the lock at once; another machine waits until Nomad expires it", async () => {
     expect((await ledger().lock()).held).toBe(true);
     processes.delete(1);
     expect((await ledger("other@desk", 2).lock()).held).toBe(false);
@@ -97,7 +97,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     if (again.held) await again.release();
   });
 
-  test("who is killed elsewhere is out of the way after 10 s and a delay", async () => {
+  test("the lock of a process killed on another machine expires after 10 s plus the lock delay", async () => {
     await ask("PUT", `/v1/var/${CUTOVER_VARIABLES}/lock?lock-acquire`, {
       Path: `${CUTOVER_VARIABLES}/lock`,
       Namespace: endpoint().namespace,
@@ -118,7 +118,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     }
   });
 
-  test("held on, it is kept beyond its time; lost, its holder is told", async () => {
+  test("a held lock is renewed beyond its TTL, and its holder is notified when it is lost", async () => {
     const held = await ledger().lock();
     if (!held.held) throw new Error("the lock is not free");
     await wait(34_000);
@@ -138,7 +138,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     await held.release();
   });
 
-  test("a whole cutover is kept, entry by entry", async () => {
+  test("a whole cutover is recorded, entry by entry", async () => {
     const kept = ledger();
     const world = new World();
     expect(await run(kept, world)).toEqual({ outcome: "finished" });

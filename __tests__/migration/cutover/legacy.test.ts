@@ -56,7 +56,7 @@ const side = () =>
     wait: (ms) => Promise.resolve(void (waited += ms)),
   });
 
-test("the worker is its pid file's process, and what no pid file names is a stranger", async () => {
+test("the worker is the process in its pid file, and a process in no pid file is a stray", async () => {
   expect(await side().worker()).toEqual({
     running: `process 12 (${WORKER})`,
     ours: true,
@@ -69,13 +69,13 @@ test("the worker is its pid file's process, and what no pid file names is a stra
   expect(await side().worker()).toMatchObject({ running: "process 12 (sshd: somebody)", ours: false });
 });
 
-test("which Convex each running process has; unknown where the host does not show it", async () => {
+test("reports which Convex each running process uses, or unknown if the host does not show it", async () => {
   expect([...(await side().convexUrls())]).toEqual([["worker", "http://100.64.0.21:3210"]]);
   host.workerUrl = "";
   expect([...(await side().convexUrls())]).toEqual([["worker", "unknown"]]);
 });
 
-test("the frontend is started and stopped by the environment's commands, only where it is not so already", async () => {
+test("the frontend is started and stopped by the environment's commands, unless it is already in that state", async () => {
   await side().start("frontend");
   expect(host.ran).toEqual([]);
   await side().stop("frontend");
@@ -84,7 +84,7 @@ test("the frontend is started and stopped by the environment's commands, only wh
   expect(host.ran).toEqual(["stop-frontend.sh", "start-frontend.sh"]);
 });
 
-test("planted: a command that ends well and does nothing is seen", async () => {
+test("planted: a command that exits 0 without any effect is detected", async () => {
   host.stuck = true;
   await expect(side().stop("frontend")).rejects.toThrow(/scripts\/stop-frontend\.sh.*http:\/\/127\.0\.0\.1:3000\//);
   host.frontend = false;

@@ -4,7 +4,7 @@ import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
 
 const well = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
 
-test("every machine is looked at, and one that cannot be is named beside what the others show", async () => {
+test("every machine is inspected, and an unreachable one is reported with the others' results", async () => {
   const scripts: string[] = [];
   const seen = await findWorkers({
     machines: [
@@ -27,13 +27,13 @@ test("every machine is looked at, and one that cannot be is named beside what th
   expect(scripts[0]).toContain("'open-api.bingx.com'");
 });
 
-test("planted: a machine that shows no process shows nothing, which is not the same as no worker", async () => {
+test("planted: an empty process list is not evidence that no worker runs", async () => {
   expect((await findWorkers({ machines: [well("legacy", [])], exchange: [] })).hidden).toEqual([
     expect.stringMatching(/^legacy \(.*no processes/),
   ]);
 });
 
-test("the exchange's hosts: the app's own, or those that the worker is given", () => {
+test("the exchange's hosts are the app's defaults, or those configured for the worker", () => {
   expect(exchangeHosts({})).toEqual(["open-api.bingx.com", "open-api-swap.bingx.com"]);
   expect(exchangeHosts(loadEnvironment("lab").tuning.worker)).toEqual(["100.127.0.51"]);
 });

@@ -59,7 +59,7 @@ describe("with a double of Nomad", () => {
     }
   });
 
-  test("an answer that is lost after the write is no other operator", async () => {
+  test("a response lost after the write is not mistaken for another operator", async () => {
     const ledger = new NomadLedger({
       variables: new NomadVariables(endpoint()),
       folder: "/nowhere",

@@ -19,18 +19,18 @@ beforeEach(() => {
 });
 const stopAt = (id: string) => world.outcomes.set(id, { verdict: "fail", detail: "", mend: "" });
 
-test("from nothing: all of it forward; there is nothing to go back from", async () => {
+test("an empty ledger plans the whole cutover, and has nothing to roll back", async () => {
   expect(steps(planCutover(inputs(await entries())))).toEqual(ALL);
   expect(problems(planCutover(inputs(await entries(), "roll-back")))).toMatch(/gvfx cutover status$/);
 });
 
-test("stopped before the first change: all of it again, since what was seen hours ago proves nothing now", async () => {
+test("after a stop before the first change, every step is repeated, because old checks prove nothing now", async () => {
   stopAt("give-worker");
   await run(ledger, world);
   expect(planCutover(inputs(await entries()))).toMatchObject({ plan: { steps: ALL }, done: [] });
 });
 
-test("stopped after a change: what is after it, and the first look", async () => {
+test("after a stop that follows a change, the plan has the preflight and the steps after that change", async () => {
   stopAt("switch-traffic");
   await run(ledger, world);
   expect(planCutover(inputs(await entries()))).toMatchObject({
@@ -45,7 +45,7 @@ test("stopped after a change: what is after it, and the first look", async () =>
   });
 });
 
-test("killed in the middle of a change: that change again, and not what was looked at before it, by any later plan either", async () => {
+test("after a kill during a change, every later plan repeats that change, but not the checks before it", async () => {
   await run(ledger, world);
   const all = await entries();
   const killed = all.slice(0, all.findIndex(({ body }) => body.kind === "began" && body.step === "give-worker") + 1);
@@ -69,7 +69,7 @@ test("killed in the middle of a change: that change again, and not what was look
   ).toEqual(ALL);
 });
 
-test("killed after its last step it is at its end, and not refused", async () => {
+test("a plan that was killed after its last step is complete, and is not refused", async () => {
   const atItsEnd = async (direction: "forward" | "roll-back") => planCutover(inputs(await entries(), direction));
   await run(ledger, world);
   expect(await atItsEnd("forward")).toMatchObject({ atItsEnd: true });
@@ -78,7 +78,7 @@ test("killed after its last step it is at its end, and not refused", async () =>
   expect(planCutover(inputs([], "roll-back"))).toMatchObject({ atItsEnd: false });
 });
 
-test("done: no more forward; all of it back", async () => {
+test("a finished cutover has no forward steps left, and plans the whole rollback", async () => {
   await run(ledger, world);
   expect(problems(planCutover(inputs(await entries())))).toMatch(/gvfx cutover status.*gvfx cutover roll-back$/);
   expect(steps(planCutover(inputs(await entries(), "roll-back")))).toEqual(BACK);
@@ -90,7 +90,7 @@ test("done: no more forward; all of it back", async () => {
   ]);
 });
 
-test("in the middle of a roll-back: no way forward; what is left of it back", async () => {
+test("during a rollback, a cutover is refused and the remaining rollback steps are planned", async () => {
   await run(ledger, world);
   stopAt("traffic-back");
   await run(ledger, world, { direction: "roll-back" });
@@ -101,7 +101,7 @@ test("in the middle of a roll-back: no way forward; what is left of it back", as
   });
 });
 
-test("after a roll-back: all of it forward again, and nothing more to go back from", async () => {
+test("after a rollback, the whole cutover is planned again, and there is nothing to roll back", async () => {
   await run(ledger, world);
   await run(ledger, world, { direction: "roll-back" });
   expect(steps(planCutover(inputs(await entries())))).toEqual(ALL);
@@ -111,7 +111,7 @@ test("after a roll-back: all of it forward again, and nothing more to go back fr
   expect(steps(planCutover(inputs(await entries(), "roll-back")))).toEqual(BACK);
 });
 
-test("all that stands in the way is said at once", () => {
+test("all blockers are reported at once", () => {
   const said = problems(planCutover(inputs([], "forward", { retired: true, evidence: { dataMove: "none" } })));
   expect(said).toMatch(/"data-move".*gvfx data move$/m);
   expect(said).toMatch(/legacy\.retired = false/);
@@ -120,14 +120,14 @@ test("all that stands in the way is said at once", () => {
   );
 });
 
-test("another environment's ledger is not taken for this one's", async () => {
+test("another environment's ledger is not mistaken for this one's", async () => {
   await run(ledger, world);
   expect(problems(planCutover(inputs(await entries(), "roll-back", { environment: "staging" })))).toMatch(
     /"production".*"staging"/,
   );
 });
 
-test("a plan is its inputs alone: the same make the same, and each that differs makes another", async () => {
+test("a plan depends only on its inputs, and on each of them", async () => {
   const hash = (changes: Partial<Parameters<typeof planCutover>[0]> = {}) =>
     planOf(planCutover(inputs([], "forward", changes))).hash;
   expect(hash()).toBe(hash());

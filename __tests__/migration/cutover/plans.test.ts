@@ -3,7 +3,7 @@ import { RunFailed } from "../../../scripts/systems/run";
 
 const signal = new AbortController().signal;
 
-test("every stack is planned, also after one that cannot be, and Terraform's own word is passed on", async () => {
+test("every stack is planned, even after one fails, and Terraform's message is passed on", async () => {
   const said =
     "Initializing...\n╷\n│ Error: Unable to find remote state\n│ \n│   with data.terraform_remote_state.x\n╵\n";
   const plans = await checkPlans({
@@ -26,7 +26,7 @@ test("every stack is planned, also after one that cannot be, and Terraform's own
   ]);
 });
 
-test("interrupted, nothing more is planned", async () => {
+test("nothing more is planned after an interrupt", async () => {
   const planned: string[] = [];
   await expect(
     checkPlans({

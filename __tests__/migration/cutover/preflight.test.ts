@@ -49,7 +49,7 @@ const checks = async (egress?: PreflightOptions["egress"], planted: Partial<Pref
     ).map(({ id, outcome }) => [id, `${outcome.verdict}: ${outcome.detail}`]),
   );
 
-test("legacy's address is one that the exchange is said to know the key by", async () => {
+test("legacy's address must be on the API key's configured allowlist", async () => {
   const from = async (address: string | undefined) =>
     (await checks({ addresses: ["198.51.100.7"], legacy: async () => address }))["legacy-address"];
   expect(await from("198.51.100.7")).toMatch(/^pass/);
@@ -57,7 +57,7 @@ test("legacy's address is one that the exchange is said to know the key by", asy
   expect(await from(undefined)).toMatch(/^inconclusive/);
 });
 
-test("a quorum, both nodes and a legacy host that answers", async () => {
+test("passes with a quorum, both nodes and a reachable legacy host", async () => {
   expect(await checks()).toEqual({
     "nomad-quorum": expect.stringMatching(/^pass: 3 .*100\.64\.0\.21:4647/),
     "nomad-nodes": "pass: server-1, server-2",
@@ -101,7 +101,7 @@ test.each<[string, RegExp, Partial<PreflightOptions>]>([
   expect((await checks(undefined, planted))[id]).toMatch(outcome);
 });
 
-test("planted: no leader, a voter that is missing, a node that was drained or is not known, a host that is not reached", async () => {
+test("planted: no leader, a missing voter, a drained or unknown node, an unreachable host", async () => {
   answers["/v1/status/leader"] = "";
   answers["/v1/nodes"] = [{ ...READY[0], SchedulingEligibility: "ineligible" }];
   legacy = () => Promise.reject(new Error("nobody there"));

@@ -23,7 +23,7 @@ const NOMAD_SERVES = { owner: "nomad", traffic: "nomad", sections: "open" };
  */
 const atLegacy = () => [world.switches(), [...world.running].sort()];
 
-test("success", async () => {
+test("a cutover without faults finishes", async () => {
   expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
   expect(await world.switches()).toEqual(NOMAD_SERVES);
   expect(world.changes).toEqual([
@@ -37,7 +37,7 @@ test("success", async () => {
   expect([world.most, world.watchEvidence]).toEqual([1, "pass"]);
 });
 
-test("there, back, there and back with the data", async () => {
+test("cuts over, rolls back, cuts over again, and rolls back with the data", async () => {
   for (const data of [false, true]) {
     const began = world.now;
     expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
@@ -50,7 +50,7 @@ test("there, back, there and back with the data", async () => {
   expect([world.most, world.watchEvidence]).toEqual([1, "none"]);
 });
 
-describe("planted: a gate that should hold does, before harm", () => {
+describe("planted: each gate stops the cutover before any harm is done", () => {
   /** The step that must stop the cutover, the fault's name, the fault, and the changes that are allowed by then. */
   const faults: readonly (readonly [string, string, (world: FakeWorld) => void, readonly string[]])[] = [
     ["preflight", "a node is unhealthy", (w) => (w.planted.doctor = FAIL), []],
@@ -172,7 +172,7 @@ describe("planted: a gate that should hold does, before harm", () => {
     ],
   ];
 
-  test("each step has one", () => {
+  test("every step has a planted fault", () => {
     const held = new Set(faults.map(([step]) => step));
     expect(FORWARD.filter((id) => !held.has(id))).toEqual(["retire-legacy"]);
   });
@@ -191,7 +191,7 @@ describe("planted: a gate that should hold does, before harm", () => {
     expect([await world.switches(), world.most]).toEqual([NOMAD_SERVES, 1]);
   });
 
-  test("retire-legacy: users notice", async () => {
+  test("retire-legacy reports failed user requests", async () => {
     let looks = 0;
     const seen = world.traffic.bind(world);
     world.traffic = async (requests) =>
@@ -231,7 +231,7 @@ async function killAt(nth: number, direction: "forward" | "roll-back"): Promise<
   return outcome === "dead";
 }
 
-test("killed at any call of the world, the same command comes to the same end, and so does the way back from there", async () => {
+test("after a kill at any call, the same command reaches the same end state, and so does a rollback from there", async () => {
   for (let nth = 0; ; nth++) {
     ledger = new MemoryLedger();
     world = new FakeWorld();
@@ -259,7 +259,7 @@ test("killed at any call of the world, the same command comes to the same end, a
   }
 });
 
-test("a roll-back that is killed at any call goes on, and ends where it would have", async () => {
+test("a rollback that is killed at any call resumes, and reaches the same end state", async () => {
   for (let nth = 0; ; nth++) {
     ledger = new MemoryLedger();
     world = new FakeWorld();
@@ -273,7 +273,7 @@ test("a roll-back that is killed at any call goes on, and ends where it would ha
   }
 });
 
-test("a trigger that failed while nobody looked begins the watch anew", async () => {
+test("a trigger that failed while no command was running restarts the watch", async () => {
   world.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" };
   await perform(ledger, world);
   world.planted.guardian = undefined;
@@ -282,20 +282,20 @@ test("a trigger that failed while nobody looked begins the watch anew", async ()
   expect(new Date(world.now).toISOString()).toBe("2026-01-03T18:00:00.000Z");
 });
 
-test("the guardian's own roll-back, which set the owner to nobody and traffic to legacy, is gone on with", async () => {
+test("the guardian's own rollback, which set the owner to nobody and traffic to legacy, is continued", async () => {
   await perform(ledger, world);
   [world.owner, world.traffic_] = ["nobody", "legacy"];
   expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
   expect(await world.switches()).toEqual(LEGACY_SERVES);
 });
 
-test("two workers that ran a moment ago are a reason to go back, and do not keep the way back from ending", async () => {
+test("two workers that ran a moment ago are a reason to roll back, and do not keep the rollback from finishing", async () => {
   await perform(ledger, world);
   world.planted.triggers = FAIL;
   expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
 });
 
-test("every step says what it proves, what is normal, how to look and what to do", () => {
+test("every step documents what it proves, what is normal, how to check and what to do", () => {
   expect(all.map(({ id }) => id)).toEqual([...new Set(all.map(({ id }) => id))]);
   for (const { id, title, proves, normal, look, otherwise } of all)
     expect([
@@ -317,7 +317,7 @@ test("every step says what it proves, what is normal, how to look and what to do
 describe("a legacy worker that was started without the lease", () => {
   beforeEach(() => (world.planted.legacyWorker = { underLease: false }));
 
-  test("is seen by its process on the way back: nobody waits for a lease that it does not take", async () => {
+  test("is detected by its process during a rollback, which does not wait for it to take the lease", async () => {
     world.planted.legacyWorker = undefined;
     expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
     world.planted.legacyWorker = { underLease: false };
@@ -328,7 +328,7 @@ describe("a legacy worker that was started without the lease", () => {
     expect([await world.switches(), world.most]).toEqual([LEGACY_SERVES, 1]);
   });
 
-  test("planted: one that was started and is not there stops it, before users are sent to legacy", async () => {
+  test("planted: stops the rollback if it is not running after its start, before users are sent to legacy", async () => {
     world.planted.legacyWorker = undefined;
     await perform(ledger, world);
     world.planted.legacyWorker = { underLease: false, running: undefined, ours: false };

@@ -34,7 +34,7 @@ async function made(...answers: Parameters<typeof gateway>[0][number][]) {
 }
 afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
-test("every gateway is asked alike, and who answered is counted", async () => {
+test("every gateway gets an equal share of requests, and responses are counted by side", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([404, "nomad"])];
   expect(await checkTraffic({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
     requests: 20,
@@ -44,7 +44,7 @@ test("every gateway is asked alike, and who answered is counted", async () => {
   expect([one.asked(), two.asked()]).toEqual([10, 10]);
 });
 
-test("a gateway that has not heard of the switch shows", async () => {
+test("a gateway that has not applied the switch is detected", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([200, "legacy"])];
   expect(await checkTraffic({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
     requests: 10,
@@ -53,7 +53,7 @@ test("a gateway that has not heard of the switch shows", async () => {
   });
 });
 
-test("planted: errors, broken connections, nobody there, and answers that no side gave are failures", async () => {
+test("planted: errors, broken connections, refused connections and responses from neither side are failures", async () => {
   const double = await made([200, "nomad"], [503, "nomad"], "nothing", [200, undefined], [200, "somebody"]);
   expect(await checkTraffic({ urls: [double.url], requests: 5, signal })).toEqual({
     requests: 5,
@@ -67,7 +67,7 @@ test("planted: errors, broken connections, nobody there, and answers that no sid
   });
 });
 
-test("ended in the middle it says nothing", async () => {
+test("an aborted check throws instead of returning a result", async () => {
   await expect(
     checkTraffic({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
   ).rejects.toThrow();

@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 afterEach(() => consul.close());
 
-test("nobody, then Nomad's, which it took under that owner, then one of whom nothing says whose it is", async () => {
+test("the holder is nobody, then Nomad while Nomad is the owner, then other when its session cannot be attributed", async () => {
   expect(await lease.holder()).toBeUndefined();
   consul.take("somebody", "a hand-made session");
   expect(await lease.holder()).toBe("nomad");
@@ -29,7 +29,7 @@ test("nobody, then Nomad's, which it took under that owner, then one of whom not
   expect(await lease.holder()).toBe("other");
 });
 
-test("taken away from Nomad's worker: returns once the lease was given back", async () => {
+test("taking the worker from Nomad returns once the lease is released", async () => {
   consul.take("nomads", "nomad");
   const taken = lease.giveToNobody(signal);
   setTimeout(() => consul.release(), 300);
@@ -37,12 +37,12 @@ test("taken away from Nomad's worker: returns once the lease was given back", as
   expect([consul.keys.get(OWNER)?.value, await lease.holder()]).toEqual(["nobody", undefined]);
 });
 
-test("planted: an owner key that is not there is told with what makes it", async () => {
+test("planted: a missing owner key is reported with how to create it", async () => {
   consul.keys.delete(OWNER);
   await expect(lease.giveToNobody(signal)).rejects.toThrow("npm run gvfx -- deploy cutover");
 });
 
-test("interrupted while it waits, it says so: the owner is nobody already", async () => {
+test("an interrupt during the wait reports that the owner is already nobody", async () => {
   consul.take("nomads", "nomad");
   const stop = new AbortController();
   setTimeout(() => stop.abort(), 300);
@@ -50,7 +50,7 @@ test("interrupted while it waits, it says so: the owner is nobody already", asyn
   expect(consul.keys.get(OWNER)?.value).toBe("nobody");
 });
 
-test("the owner alone is set for a side that takes no lease; planted: another owner, set at the same moment, is named", async () => {
+test("only the owner is set for a side that takes no lease; planted: a concurrent change of owner is reported", async () => {
   await lease.assign("legacy");
   await lease.assign("legacy");
   expect(consul.keys.get(OWNER)?.value).toBe("legacy");

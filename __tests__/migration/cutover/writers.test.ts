@@ -65,7 +65,7 @@ describe("on this machine", () => {
     return parseWriters(lines, "here");
   }
 
-  test("a legacy worker and one of Nomad's, with their connections to the exchange and to nobody else", async () => {
+  test("finds a legacy worker and a Nomad worker, and counts only their connections to the exchange", async () => {
     const pid = await worker(2);
     await worker(1, { allocation: "8a3f0000-0000-4000-8000-000000000000" });
     expect(seen()).toEqual(
@@ -78,29 +78,29 @@ describe("on this machine", () => {
     expect(seen(["192.0.2.1"]).map(({ exchangeSockets }) => exchangeSockets)).toEqual([0, 0]);
   });
 
-  test("what a shell or the lease's program started it by is no second one", async () => {
+  test("the shell or lease program that started a worker does not count as a second worker", async () => {
     await worker(1, { before: ["sh", "-c", '"$@"; exit $?', "worker-lease"] });
     expect(seen().map(({ exchangeSockets }) => exchangeSockets)).toEqual([1]);
   });
 
-  test("none runs; an editor that has the file open is none", () => {
+  test("finds none when none runs, even if an editor has the worker's file open", () => {
     const editor = spawn("tail", ["-f", join(folder, "jobs/worker.ts")], { stdio: "ignore", detached: true });
     running.push(editor);
     expect(seen()).toEqual([]);
   });
 });
 
-test("planted: a machine that shows no process is not one without a worker", () => {
+test("planted: an empty process list is not evidence that no worker runs", () => {
   expect(() => parseWriters([], "server-1")).toThrow(/server-1 lists no processes/);
   expect(() => parseWriters(["process 10 1"], "server-1")).toThrow(/only some/);
 });
 
-test("planted: what cannot be seen of a worker is not guessed", () => {
+test("planted: details of a worker that cannot be read are not guessed", () => {
   expect(() => parseWriters(["process 1 0", "worker 10 ? 0"], "server-1")).toThrow(/process 10.*environment/);
   expect(parseWriters(["process 1 0", "worker 10 - ?"], "legacy")[0].exchangeSockets).toBeUndefined();
 });
 
-test("what a worker started belongs to it, however deep", () => {
+test("a worker's descendants belong to it, at any depth", () => {
   expect(
     parseWriters(
       ["process 1 0", "process 10 1", "process 11 10", "process 12 11", "worker 10 - 1", "worker 12 - 2"],

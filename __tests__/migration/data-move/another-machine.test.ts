@@ -21,7 +21,7 @@ async function stoppedOnA(): Promise<{ readonly world: FakeWorld; readonly a: Me
 const moveOnB = (world: FakeWorld): Promise<void> =>
   performMove(options(world, new MemoryJournal(world, false, false, "m2"), { folder: "/moves/m2" }));
 
-test("a second machine's move is refused while the first has not ended, and says where that is", async () => {
+test("a second machine's move is refused while the first is unfinished, and the error names the first machine", async () => {
   const { world, a } = await stoppedOnA();
   await expect(moveOnB(world)).rejects.toThrow(/anna@laptop-a.*consul kv delete gvfx\/evidence\/data-move\.lock/s);
   expect(world.state.running).toEqual({ worker: true, api: true });
@@ -30,7 +30,7 @@ test("a second machine's move is refused while the first has not ended, and says
   expect(world.state.lock).toBeUndefined();
 });
 
-test("an undo from one machine is refused in the midst of another's move", async () => {
+test("an undo from one machine is refused during another machine's move", async () => {
   const { world } = await stoppedOnA();
   await expect(undoMove(options(world, new MemoryJournal(world, false, false, "m0")), true)).rejects.toThrow(
     "anna@laptop-a",
@@ -70,7 +70,7 @@ describe.each(CHANGED)("%s that changed", (_, change, known) => {
     expect([replayJournal(a.entries()).failure?.step, world.calls.includes("host.stop")]).toEqual(["stop", false]);
   });
 
-  test("keeps the import away", async () => {
+  test("prevents the import", async () => {
     const world = new FakeWorld();
     const { validate } = world.snapshots;
     Object.assign(world.snapshots, {

@@ -45,7 +45,7 @@ const answered = (status: number): Error => expect.objectContaining({ name: "Une
 
 const api = (address: string, token?: string) => legacyApi(address, async () => token);
 
-test("the switch is read from the stored configuration, and the app's fallback is no answer", async () => {
+test("the kill switch is read from the stored configuration, and the app's fallback is not accepted", async () => {
   const { address } = await serve({
     "GET /agent/config": { id: "c1", kill_switch: true, kill_switch_reason: "drawdown" },
   });
@@ -58,7 +58,7 @@ test("the switch is read from the stored configuration, and the app's fallback i
   await expect(api(broken.address).agents()).rejects.toThrow(TradingImpossible);
 });
 
-test("a switch that did not take is an error, and so is an answer of another kind", async () => {
+test("a kill switch change that had no effect is an error, and so is an unexpected response", async () => {
   const { address, heard } = await serve({ "POST /agents/gold-rl-agent/kill-switch": { enabled: true, reason: "x" } });
   await api(address, "tok").setKillSwitch("gold-rl-agent", { enabled: true, reason: "x" });
   expect(heard[0].headers).toMatchObject({ authorization: "Bearer tok", "x-ops-role": "operator" });
@@ -74,7 +74,7 @@ test("a switch that did not take is an error, and so is an answer of another kin
   );
 });
 
-test("a failed reconciliation is an error, where a list of trades would be empty", async () => {
+test("a failed reconciliation is an error, not an empty list of trades", async () => {
   const { address } = await serve({
     "POST /ops/trading/reconcile": 500,
     "GET /trades?status=placed&page_size=100": { data: [], total: 0 },
@@ -93,7 +93,7 @@ test("a failed reconciliation is an error, where a list of trades would be empty
   expect(await api(fine.address).reconcile()).toEqual({ checked: 2, errors: 0 });
 });
 
-test("an API that is gone is not healthy, nor is one that says so", async () => {
+test("an API is unhealthy when it is unreachable or reports that it is unhealthy", async () => {
   const ill = await serve({ "GET /health": 503 });
   await expect(api(ill.address).healthy()).rejects.toThrow(answered(503));
   await expect(api("http://127.0.0.1:9").healthy()).rejects.toThrow(/127\.0\.0\.1:9/);
@@ -103,7 +103,7 @@ describe("Consul", () => {
   const value = (text: string): unknown => [{ Value: Buffer.from(text).toString("base64"), ModifyIndex: 7 }];
   const keys = (...addresses: string[]) => consulKeys(addresses, "tok", kvPaths("gvfx"));
 
-  test("owners and evidence are read, a key that is not there is undefined, and a server without a leader is passed over", async () => {
+  test("owners and evidence are read, a missing key is undefined, and a server without a leader is skipped", async () => {
     const lost = await serve({
       "GET /v1/kv/gvfx/worker-owner?consistent": 500,
       "GET /v1/kv/gvfx/traffic?consistent": 500,
@@ -125,7 +125,7 @@ describe("Consul", () => {
     await expect(readHalt(500)).rejects.toThrow("500");
   });
 
-  test("verdict and record are written in one transaction, or taken away in one", async () => {
+  test("verdict and record are written in one transaction, and deleted in one", async () => {
     const { address, heard } = await serve({ "PUT /v1/txn": {} });
     await keys(address).setEvidence({ verdict: "pass", record: '{"move":"m"}' });
     await keys(address).setEvidence({ verdict: undefined, record: undefined });
@@ -141,7 +141,7 @@ describe("Consul", () => {
     ]);
   });
 
-  test("a token that may not is told which one may", async () => {
+  test("a denied token is reported with the token that has permission", async () => {
     const { address } = await serve({
       "PUT /v1/txn": 403,
       "GET /v1/kv/gvfx/worker-owner?consistent": 403,
@@ -156,7 +156,7 @@ describe("Consul", () => {
   });
 });
 
-test("an announcement has the form of an alert; a receiver that cannot be reached is a sentence, never a failure", async () => {
+test("an announcement has the format of an alert; an unreachable receiver gives a message, never a failure", async () => {
   const { address, heard } = await serve({ "POST /alerts": {} });
   const say = (destination: string, token?: string) =>
     announcer({

@@ -33,7 +33,7 @@ const options = (given: { checkout?: string } = {}) => ({
 const pinned = (revision = git("rev-parse", "HEAD")) =>
   ({ from: "repository", repository: checkout, revision }) as const;
 
-test("of a repository the pinned commit is taken, not a later one", async () => {
+test("a repository's pinned commit is used, not a later one", async () => {
   const source = pinned();
   writeFileSync(join(checkout, "convex/schema.ts"), "two");
   git("commit", "--quiet", "-am", "two");
@@ -47,14 +47,14 @@ test("of a repository the pinned commit is taken, not a later one", async () => 
   expect(app.name).toBe(`${source.revision} of ${checkout}`);
 });
 
-test("a commit that the repository does not have is said, with the other way", async () => {
+test("a commit that the repository lacks is reported, with the alternative", async () => {
   const app = await appSource(pinned("0123456789012345678901234567890123456789"), options());
   await expect(app.check()).rejects.toThrow(/0123.*--app-source FOLDER/);
   const here = await appSource(pinned("0123456789012345678901234567890123456789"), options({ checkout }));
   await expect(here.check()).rejects.toThrow(/git -C .* fetch origin 0123/);
 });
 
-test("a checkout with changes in its functions is refused, and others do not matter", async () => {
+test("a checkout with changes in its functions is refused, and other changes are ignored", async () => {
   const app = await appSource(pinned(), options({ checkout }));
   writeFileSync(join(checkout, "other.txt"), "changed");
   await app.check();
@@ -70,7 +70,7 @@ test("where the environment pins nothing, a checkout's own commit counts", async
   );
 });
 
-test("a commit without functions is of something else", async () => {
+test("a commit without functions is refused as not being the app", async () => {
   git("rm", "--quiet", "-r", "convex");
   git("commit", "--quiet", "-m", "gone");
   await expect((await appSource(pinned(), options({ checkout }))).check()).rejects.toThrow(problem("no-functions"));

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { checkedSnapshots } from "../../../scripts/migration/data-move/world/checked-snapshots";
 import type { Problem } from "../../../scripts/data/snapshot/types";
 
-test("a sound file is looked at once, a changed one again, and one with problems each time", async () => {
+test("a valid file is checked once, a changed file again, and a file with problems every time", async () => {
   const folder = mkdtempSync(join(tmpdir(), "checked-"));
   try {
     const file = join(folder, "a.zip");

@@ -16,7 +16,7 @@ beforeEach(() => ({ world, folder } = operator = new Operator()));
 
 const typed = (...args: readonly string[]) => operator.types(...args);
 
-test("a move says its steps, how long the freeze was, and leaves its record", async () => {
+test("a move prints its steps and the freeze's duration, and leaves its record", async () => {
   await operator.reads("", "move");
   const record = JSON.parse(readFileSync(join(folder, moves(folder)[0], "record.json"), "utf8")) as {
     freeze: { haltedSeconds: number };
@@ -26,7 +26,7 @@ test("a move says its steps, how long the freeze was, and leaves its record", as
   expect((await typed("move", "status")).code).toBe(0);
 });
 
-test("a dry run shows the plan and what stands in the way, and changes nothing", async () => {
+test("a dry run shows the plan and its blockers, and changes nothing", async () => {
   await operator.reads("nothing stands in the way", "move", "--dry-run");
   expect(moves(folder)).toEqual([]);
   world.state.owners.worker = "nomad";
@@ -36,7 +36,7 @@ test("a dry run shows the plan and what stands in the way, and changes nothing",
   expect([json.problems.length, json.steps.length]).toEqual([2, 23]);
 });
 
-test("one that stops says for how long legacy has been stopped, and both ways on", async () => {
+test("a move that stops reports how long legacy has been down, and how to resume or undo", async () => {
   world.faults.importLoses = "trades";
   await operator.reads("an import that loses a row", "move");
   await operator.reads("", "move status");
@@ -54,7 +54,7 @@ test("one that stops says for how long legacy has been stopped, and both ways on
   expect(moves(folder)).toHaveLength(2);
 });
 
-test("what was killed is taken up by the next command, and not with other functions", async () => {
+test("a killed move is resumed by the next command, but not with different functions", async () => {
   world.killAt = { call: 60, after: true };
   expect((await typed("move")).code).toBe(2);
   world.dead = false;
@@ -65,7 +65,7 @@ test("what was killed is taken up by the next command, and not with other functi
   expect((await typed("move", "--resume", "--json")).code).toBe(0);
 });
 
-test("one that is refused before anything is changed leaves nothing to take up: the next is a new one", async () => {
+test("a move that is refused before any change leaves nothing to resume, so the next move is a new one", async () => {
   world.state.owners.worker = "nomad";
   expect((await typed("move")).code).toBe(1);
   await operator.reads("refused before anything was changed", "move status");
@@ -76,7 +76,7 @@ test("one that is refused before anything is changed leaves nothing to take up: 
 });
 
 test.each([["--replace-everything"], ["--app-cannot-trade"], ["--accept-mixed-numbers"]])(
-  "%s is refused for a move that was begun without it, and taken with one that was begun with it",
+  "%s is refused for a move that was started without it, and accepted for one that was started with it",
   async (flag) => {
     world.faults.importLoses = "trades";
     await typed("move");
@@ -92,10 +92,10 @@ test.each([["--replace-everything"], ["--app-cannot-trade"], ["--accept-mixed-nu
   },
 );
 
-test("a dry run is not one that goes on", () =>
+test("a dry run cannot be combined with a resume", () =>
   operator.reads("a dry run with --resume", "move", "--resume", "--dry-run"));
 
-test("mixed numbers are accepted by the whole move, also when it is taken up or goes back", async () => {
+test("--accept-mixed-numbers applies to the whole move, including its resume and undo", async () => {
   world.faults.importLoses = "trades";
   await typed("move", "--accept-mixed-numbers");
   await typed("move", "--resume");
@@ -106,7 +106,7 @@ test("mixed numbers are accepted by the whole move, also when it is taken up or 
   expect(operator.accepted.at(-1)).toBe(false);
 });
 
-test("an interrupt names the command that shows how it stands, as it is typed in this environment", async () => {
+test("an interrupt prints the status command, as it is typed in this environment", async () => {
   const { announce } = world;
   world.announce = async (message) => {
     process.emit("SIGINT");
@@ -115,7 +115,7 @@ test("an interrupt names the command that shows how it stands, as it is typed in
   await operator.reads("interrupted", "move");
 });
 
-test("an undo after the thaw that stops on its way says what lasts, and no more once it is over", async () => {
+test("an undo that stops after the thaw reports what is still in effect, and no longer does once it has finished", async () => {
   await typed("move");
   const { exportTo } = world.target;
   Object.assign(world.target, { exportTo: async () => Promise.reject(new Error("no space left")) });
@@ -124,20 +124,20 @@ test("an undo after the thaw that stops on its way says what lasts, and no more 
   await operator.reads("an undo that is taken up", "move undo");
 });
 
-test("a finished move goes back by its explicit word alone", async () => {
+test("a finished move is undone only with --give-up-new-writes", async () => {
   await typed("move");
   await operator.reads("finished", "move undo");
   expect((await typed("move", "undo", "--give-up-new-writes")).code).toBe(0);
   expect(world.state.files["backend/.env"]).toContain("'http://127.0.0.1:3210'");
 });
 
-test("without a move there is nothing to take up, to undo or to show", async () => {
+test("without a move there is nothing to resume, undo or show", async () => {
   await operator.reads("nothing to take up", "move", "--resume");
   await operator.reads("none was ever begun", "move undo");
   await operator.reads("none was ever begun", "move status");
 });
 
-test("machines that are not reached end with 2, and nothing was begun", async () => {
+test("exits 2 when machines are unreachable, and starts nothing", async () => {
   Object.assign(world.host, { inspect: () => Promise.reject(new Error("no route")) });
   await operator.reads("a host that is not reached", "move");
   const unopened = moveCommands(() => environment, {

@@ -9,7 +9,7 @@ test("only the value changes: comments, order, line ends and other keys stay, by
   );
 });
 
-test("a value that means something to a shell is quoted", () => {
+test("a value with shell metacharacters is quoted", () => {
   expect(withValues("A=1\n", { A: "p$w'd `x`" })).toBe("A='p$w'\\''d `x`'\n");
 });
 
@@ -36,7 +36,7 @@ test("a value set and set back leaves the file as it was, for any content and an
   );
 });
 
-test("another editor's change stays when a key goes back", () => {
+test("another editor's change is kept when a key is reverted", () => {
   expect(withAssignmentsOf("NEW=1\nCONVEX_URL=http://new\n", "CONVEX_URL='http://old' # here\n", ["CONVEX_URL"])).toBe(
     "NEW=1\nCONVEX_URL='http://old' # here\n",
   );

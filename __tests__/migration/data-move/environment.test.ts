@@ -50,7 +50,7 @@ test("the legacy host reaches the platform's Postgres only where its database is
   expect([toPostgres({}), toPostgres({ "dataMove.timescale": undefined })]).toEqual([true, false]);
 });
 
-test("what is typed next names the environment", () => {
+test("the suggested next command names the environment", () => {
   expect(moveSettings(parseEnvironment("lab", lab)).commands).toMatchObject({
     move: "GVFX_ENV=lab npm run gvfx -- data move",
     undo: "GVFX_ENV=lab npm run gvfx -- data move undo",

@@ -87,7 +87,7 @@ test("a size that cannot be read is reported, and does not stop the move", async
   expect([code, said]).toEqual([0, expect.stringContaining("could not be estimated: no page")]);
 });
 
-test("a journal without estimates, as earlier releases wrote it, has measured the steps that ran once", () => {
+test("a journal without estimates, as earlier releases wrote it, provides measurements for the steps that ran once", () => {
   const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
   const entries: Entry[] = [
     { at: at(0), event: "done", step: "trial", facts: { seconds: 30 } },

@@ -29,7 +29,7 @@ describe("the database of TIMESCALE_URL", () => {
     expect(world.state.evidence.record).toContain('"leftBehind":["continuous aggregate public.hourly"]');
   });
 
-  describe("whose address another file sets than CONVEX_URL's", () => {
+  describe("when its address is set in a different file from CONVEX_URL", () => {
     const inAnotherFile = (): FakeWorld => {
       const world = new FakeWorld().withTimescale();
       world.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n";
@@ -37,7 +37,7 @@ describe("the database of TIMESCALE_URL", () => {
       return world;
     };
 
-    test("is switched there, and goes back there", async () => {
+    test("is switched and reverted in that file", async () => {
       const world = inAnotherFile();
       const before = structuredClone(world.state.files);
       const operator = await moved(world);
@@ -49,7 +49,7 @@ describe("the database of TIMESCALE_URL", () => {
       expect({ ...world.state.files }).toMatchObject(before);
     });
 
-    test("is not taken for switched while a file that counts before it says otherwise", () =>
+    test("does not count as switched while a file with higher precedence overrides it", () =>
       stops(
         "a file before it has another database",
         ({ keys, state }) => {
@@ -64,7 +64,7 @@ describe("the database of TIMESCALE_URL", () => {
         inAnotherFile(),
       ));
 
-    test("is not taken for switched when its own file still gives the old one", () =>
+    test("does not count as switched while its own file still has the old address", () =>
       stops(
         "its own file still has the old database",
         ({ host }) => {
@@ -88,17 +88,17 @@ describe("the database of TIMESCALE_URL", () => {
       });
     };
 
-    test("is seen in the processes that come up with the old one", () =>
+    test("is detected in processes that start with the old address", () =>
       stops("started with the old database", (world) => startsWith(world, "postgres://old"), inAnotherFile()));
 
-    test("is seen to be back before the platform's database is emptied", async () => {
+    test("is verified as reverted before the platform's database is emptied", async () => {
       const operator = await moved(inAnotherFile());
       startsWith(operator.world, TARGET);
       await operator.reads("processes that still have the platform's database", ...GIVE_UP);
       expect(operator.world.state.timescale.target).toEqual({ orders: ["o1"] });
     });
 
-    test("whose file an undo does not set back is said", async () => {
+    test("is reported when an undo fails to revert its file", async () => {
       const operator = await moved(inAnotherFile());
       const { host, state } = operator.world;
       Object.assign(host, {
@@ -109,14 +109,14 @@ describe("the database of TIMESCALE_URL", () => {
       await operator.reads("a file that is not set back", ...GIVE_UP);
     });
 
-    test("is another than a running process has, which is refused", () =>
+    test("is refused when a running process uses a different database", () =>
       stops(
         "processes with another database",
         (world) => (world.processVariables.TIMESCALE_URL = "postgres://s3cret"),
         inAnotherFile(),
       ));
 
-    test("of none of the files is refused: it could not be switched", () =>
+    test("is refused when no file sets it, because it could not be switched", () =>
       stops("no file with the database", (world) => (world.state.files[".env.local"] = "# none\n"), inAnotherFile()));
   });
 
@@ -135,7 +135,7 @@ describe("the database of TIMESCALE_URL", () => {
       timescaleWorld(),
     ));
 
-  test("is kept in a file before a give-up drops it, and not dropped when it cannot be kept", async () => {
+  test("is dumped to a file before --give-up-new-writes drops it, and is not dropped if the dump fails", async () => {
     const operator = await moved(timescaleWorld());
     const { disk, state, timescale } = operator.world;
     state.timescale.target.orders = ["o1", "o2 of today"];
@@ -164,7 +164,7 @@ describe("the database of TIMESCALE_URL", () => {
       timescaleWorld(),
     ));
 
-  test("that preflight cannot use is said with all the rest", async () => {
+  test("that preflight cannot use is reported together with the other blockers", async () => {
     const missing = "pg_dump is not on the legacy host";
     const world = timescaleWorld();
     Object.assign(world.timescale!, { check: async () => [missing] });
@@ -181,7 +181,7 @@ test("legacy's switches and the platform's are equal, or nothing is moved", asyn
   expect(await problems(() => undefined, {}, timescaleWorld())).toEqual([expect.stringContaining(RL_OPS_KEY)]);
 });
 
-test("rows of the platform's own database go only when that is said, and are kept", async () => {
+test("rows in the platform's own database are replaced only on request, and are saved first", async () => {
   const world = timescaleWorld();
   world.state.timescale.target.agents = ["a default"];
   const operator = new Operator(world);

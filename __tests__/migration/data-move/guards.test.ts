@@ -7,7 +7,7 @@ import { MemoryJournal, options, problems, type Plant } from "./drive";
 import { FakeWorld, NEW_URL, SETTINGS } from "./fake-world";
 import { Operator, stops } from "./operator";
 
-test("without a defect nothing stands in the way", async () => {
+test("without a defect there are no blockers", async () => {
   expect(await problems(() => undefined)).toEqual([]);
 });
 
@@ -49,7 +49,7 @@ test.each(BEFORE)("before anything is changed: %s", async (scene, plant) => {
   ).toEqual([]);
 });
 
-test("all of them are said at once, also those behind something that cannot be seen", () =>
+test("all blockers are reported at once, even when an earlier check cannot run", () =>
   stops("several at once", (world) => {
     world.state.running.api = false;
     world.reachable = false;
@@ -57,7 +57,7 @@ test("all of them are said at once, also those behind something that cannot be s
     world.snapshots.freeBytes = () => Promise.reject(new Error("no such folder"));
   }));
 
-test("a switch is off when the app reads it so, from any of its files", async () => {
+test("a switch is off when the app reads it as off, from any of its files", async () => {
   expect(
     await problems((world) => (world.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=false\n")),
   ).toEqual([]);
@@ -75,7 +75,7 @@ test("a switch is off when the app reads it so, from any of its files", async ()
   ).toEqual([]);
 });
 
-test("a switch that only a unit or a shell has set is on as well, even if the files say off", () =>
+test("a switch that only a unit or a shell has set counts as on, even if the files say off", () =>
   stops("on by a unit alone", (world) => {
     world.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=off\n";
     world.processVariables.TIMESCALE_MARKET_DATA_ENABLED = "1";
@@ -97,7 +97,7 @@ describe("--app-cannot-trade while TIMESCALE_RL_OPS_ENABLED is on", () => {
     stops("an app that trades all the same", plant, world(), "--app-cannot-trade"),
   );
 
-  test("switched on after the first look keeps the freeze from going on", async () => {
+  test("switched on after the preflight stops the freeze", async () => {
     const plant: Plant = (it) => {
       const { announce } = it;
       it.announce = async (said) => {
@@ -110,7 +110,7 @@ describe("--app-cannot-trade while TIMESCALE_RL_OPS_ENABLED is on", () => {
   });
 });
 
-test("a worker that does not run is no hindrance, unless the API's start would start it", async () => {
+test("a stopped worker is not a blocker, unless starting the API would start it", async () => {
   const plant: Plant = (world) => (world.state.running.worker = false);
   expect(await problems(plant)).toEqual([]);
   expect(await problems(plant, { apiStartsAlone: false })).toEqual([
@@ -118,7 +118,7 @@ test("a worker that does not run is no hindrance, unless the API's start would s
   ]);
 });
 
-test("the room that is needed is the environment's", async () => {
+test("the required disk space comes from the environment", async () => {
   expect(await problems((world) => (world.free = 3 * 2 ** 30), { room: Size.parse("2GiB") })).toEqual([]);
 });
 
@@ -136,7 +136,7 @@ test.each(FROZEN)("%s", async (scene, plant) => {
   expect([files["backend/.env"].includes(NEW_URL), evidence.verdict]).toEqual([false, undefined]);
 });
 
-test("a process that comes up with the old address is seen", () =>
+test("a process that starts with the old address is detected", () =>
   stops("started with the old address", (world) => {
     const { start } = world.host;
     Object.assign(world.host, {
@@ -148,13 +148,13 @@ test("a process that comes up with the old address is seen", () =>
   }));
 
 describe("a row that is changed in place after the export", () => {
-  test("is seen before the evidence, although counts and runs are what they were", async () => {
+  test("is detected before the evidence is recorded, although counts and runs are unchanged", async () => {
     const { state, disk } = await stops("changed in place", (it) => (it.faults.changedInPlace = true));
     expect(state.evidence.verdict).toBeUndefined();
     expect([...disk.keys()]).toContainEqual(expect.stringMatching(/\/legacy-again\.zip$/));
   });
 
-  test("is seen before the switch too, when that comes long after the evidence", async () => {
+  test("is also detected before the switch, when that comes long after the evidence", async () => {
     const operator = new Operator();
     const { calls, clock, faults, keys, state } = operator.world;
     const { setEvidence } = keys;
@@ -174,8 +174,8 @@ describe("a row that is changed in place after the export", () => {
   });
 });
 
-describe("an address that is another Convex on the legacy host", () => {
-  test("is seen before anything is changed, where it has other imports", () =>
+describe("an address that resolves to a different Convex on the legacy host", () => {
+  test("is detected before anything is changed, if that Convex has other imports", () =>
     stops("another Convex from the beginning", (world) => (world.faults.hostSeesOther = true)));
 
   const afterImport =
@@ -190,13 +190,13 @@ describe("an address that is another Convex on the legacy host", () => {
       });
     };
 
-  test("is seen right after the import", () =>
+  test("is detected right after the import", () =>
     stops(
       "another Convex after the import",
       afterImport((world) => (world.faults.hostSeesOther = true)),
     ));
 
-  test("is seen before the switch, when the name has come to mean something else", async () => {
+  test("is detected before the switch, if the name's resolution has changed", async () => {
     const { state } = await stops("another Convex before the switch", (world) => {
       const { setEvidence } = world.keys;
       Object.assign(world.keys, {
@@ -209,13 +209,13 @@ describe("an address that is another Convex on the legacy host", () => {
     expect(state.files["backend/.env"]).not.toContain(NEW_URL);
   });
 
-  test("is not told from the right one where neither shows an import", () =>
+  test("cannot be distinguished from the right one when neither has an import", () =>
     stops("no import to tell a Convex by", (world) => {
       Object.assign(world, { importsFromHost: async () => [] });
       Object.assign(world.target, { imports: async () => [] });
     }));
 
-  test("that refuses the key or does not answer is no proof", () =>
+  test("is not verified when it refuses the key or does not respond", () =>
     stops(
       "a Convex that refuses the key",
       afterImport((world) =>
@@ -241,7 +241,7 @@ test("evidence of another move is not this move's", () =>
     });
   }));
 
-test("a worker that comes back between export and import is seen", () =>
+test("a worker that restarts between export and import is detected", () =>
   stops("a worker that comes back", ({ snapshots, state }) => {
     const { validate } = snapshots;
     Object.assign(snapshots, {
@@ -263,7 +263,7 @@ test("a kill switch that cannot be read stops the move, until the operator state
   expect(world.calls).not.toContain("api.setKillSwitch");
 });
 
-test("waiting for orders ends when the time of the environment is over", async () => {
+test("the wait for orders ends after the environment's timeout", async () => {
   const world = new FakeWorld();
   world.faults.ordersStay = true;
   const settings = { ...SETTINGS, ordersWithin: Duration.parse("10s") };

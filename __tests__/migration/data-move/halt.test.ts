@@ -29,7 +29,7 @@ test("an earlier halt keeps its reason through the move and its undo", async () 
   expect(written).toEqual(written.map(() => MARKED));
 });
 
-test("a halt that is ordered while legacy's API is stopped gets the switch, which is never off", async () => {
+test("a halt ordered while legacy's API is stopped takes over the kill switch, which is never turned off", async () => {
   const world = new FakeWorld();
   const written = recordSwitches(world);
   const stop = world.host.stop;

@@ -98,7 +98,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("what was started is seen with its identity, its environment, and without strangers; what was stopped is gone", async () => {
+test("a started process is reported with its identity and environment, and no strays; a stopped one is not reported", async () => {
   const legacy = host();
   appendFileSync(
     join(checkout, "backend/.env"),
@@ -127,7 +127,7 @@ test("what was started is seen with its identity, its environment, and without s
   expect(existsSync(join(checkout, ".pids/backend-jobs.pid"))).toBe(false);
 });
 
-test("one that does not end at SIGTERM is killed after the grace", async () => {
+test("a process that ignores SIGTERM is killed after the grace period", async () => {
   const legacy = host();
   writeFileSync(join(checkout, "backend/.env"), "STUBBORN=1\n");
   await legacy.start(["worker"]);
@@ -137,7 +137,7 @@ test("one that does not end at SIGTERM is killed after the grace", async () => {
   expect((await legacy.inspect()).writers.worker.running).toBeUndefined();
 });
 
-test("a pid file that names another process is seen, and no process is stopped", async () => {
+test("a pid file that names another process is detected, and no process is stopped", async () => {
   const other = spawn("sleep", ["60"]);
   children.push(other);
   writeFileSync(join(checkout, ".pids/backend-jobs.pid"), `${other.pid}\n`);
@@ -151,7 +151,7 @@ test("a pid file that names another process is seen, and no process is stopped",
   expect(other.exitCode).toBeNull();
 });
 
-test("a second worker of the checkout is a stranger; an editor, and another checkout's worker, are none", async () => {
+test("a second worker of the checkout is a stray; an editor and another checkout's worker are not", async () => {
   const legacy = host();
   await legacy.start(["worker"]);
   const second = spawn(join(folder, "bun"), ["run", "src/jobs/worker.ts"], { cwd: join(checkout, "backend") });
@@ -163,14 +163,14 @@ test("a second worker of the checkout is a stranger; an editor, and another chec
   expect(strangers.map(({ pid }) => pid)).toEqual([second.pid]);
 });
 
-test("what a worker started is no stranger", async () => {
+test("a worker's child process is not a stray", async () => {
   writeFileSync(join(folder, "bun"), `#!/bin/bash\nif [ -z "$BELOW" ]; then BELOW=1 "$0" "$@"; else sleep 60; fi\n`);
   const legacy = host();
   await legacy.start(["worker"]);
   expect((await legacy.inspect()).writers.worker).toMatchObject({ ours: true, strangers: [] });
 });
 
-test("a command that stops is used in place of the PID; one that stops nothing ends in SIGKILL", async () => {
+test("a stop command is used instead of the PID; if it has no effect, SIGKILL follows", async () => {
   const legacy = host({ stop: { worker: "echo asked > asked", api: undefined } });
   await legacy.start(["worker"]);
   await legacy.stop("worker");
@@ -181,14 +181,14 @@ test("a command that stops is used in place of the PID; one that stops nothing e
   await expect(broken.stop("worker")).rejects.toThrow(/exit 7.* 7$/);
 });
 
-test("a start that fails says what it said", async () => {
+test("a failed start reports its output", async () => {
   await expect(
     host({ start: { worker: "echo no bun here >&2; exit 5", api: "true" } }).start(["worker"]),
   ).rejects.toThrow(/no bun here.*\b5\b/);
 });
 
 describe("files", () => {
-  test("are replaced at once, with mode and backup, byte by byte, and only while they are what they were", async () => {
+  test("are replaced atomically, byte for byte, with their mode and a backup, and only if they are unchanged", async () => {
     const legacy = host();
     const path = join(checkout, "backend/.env");
     const odd = Buffer.concat([readFileSync(path), Buffer.from([0xff, 0xfe, 0x0d, 0x0a, 0x27, 0x24])]);
@@ -222,7 +222,7 @@ describe("files", () => {
     expect(readFileSync(join(folder, "shared.env"), "utf8")).toBe("A=2\n");
   });
 
-  test("of more than a pipe holds come whole", async () => {
+  test("larger than a pipe buffer are read in full", async () => {
     const legacy = host();
     const text = "x".repeat(300_000);
     const { sha256 } = (await legacy.readFile("backend/.env"))!;
@@ -240,7 +240,7 @@ describe("files", () => {
   });
 });
 
-test("an address is reached, or it is not", async () => {
+test("reports whether an address is reachable", async () => {
   const server = createServer((_, response) => response.end("ok")).listen(0, "127.0.0.1");
   await new Promise((done) => server.once("listening", done));
   const { port } = server.address() as AddressInfo;
@@ -249,7 +249,7 @@ test("an address is reached, or it is not", async () => {
   expect(await host().reaches(`http://127.0.0.1:${port}/version`)).toBe(false);
 });
 
-describe("a Convex as the host finds it", () => {
+describe("a Convex queried from the host", () => {
   const answered = async (
     status: number,
     body: unknown,
@@ -296,17 +296,17 @@ describe("a Convex as the host finds it", () => {
     [401, { code: "BadAdminKey" }],
     [200, "<html>"],
     [502, "bad gateway"],
-  ])("or is none: status %d", async (status, body) => {
+  ])("is an error when the response is not Convex's: status %d", async (status, body) => {
     await expect(answered(status, body)).rejects.toThrow(`status ${status}`);
   });
 
-  test("or is not there", async () => {
+  test("is an error when it is unreachable", async () => {
     await expect(importsFromHost({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9")).rejects.toThrow(
       /curl: \(7\)/,
     );
   });
 });
 
-test("without a checkout it says so", async () => {
+test("a missing checkout is reported", async () => {
   await expect(host({ checkout: join(folder, "gone") }).inspect()).rejects.toThrow(/gone/);
 });

@@ -23,7 +23,7 @@ function written(): string {
   return join(folder, "m1", "journal.jsonl");
 }
 
-test("what was appended is there for the next process, for its owner's eyes only", () => {
+test("appended entries are available to the next process, and readable only by their owner", () => {
   const path = written();
   const entries = new JournalFile(join(folder, "m1")).entries();
   expect(entries.map(({ event }) => event)).toEqual(["start", "begin", "done"]);
@@ -32,7 +32,7 @@ test("what was appended is there for the next process, for its owner's eyes only
   expect(statSync(join(folder, "m1")).mode & 0o777).toBe(0o700);
 });
 
-test("cut anywhere, the whole lines before count, and what follows is readable", () => {
+test("after truncation at any point, the complete lines are kept, and later entries are readable", () => {
   const path = written();
   const bytes = readFileSync(path);
   fc.assert(
@@ -48,13 +48,13 @@ test("cut anywhere, the whole lines before count, and what follows is readable",
   );
 });
 
-test("a damaged line in the midst is refused, with its place", () => {
+test("a damaged line in the middle is refused, with its location", () => {
   const path = written();
   appendFileSync(path, '{\n{"event":"undone"}\n');
   expect(() => new JournalFile(join(folder, "m1"))).toThrow(/journal\.jsonl: line 4\b/);
 });
 
-test("moves are listed by time, and what is no move is left out", () => {
+test("moves are listed by time, and other entries are left out", () => {
   for (const id of [moveId(new Date("2026-02-01T00:00:00Z")), moveId(new Date("2025-12-31T23:59:59Z"))])
     new JournalFile(join(folder, id)).append(START);
   lockMoves(folder)();
@@ -62,7 +62,7 @@ test("moves are listed by time, and what is no move is left out", () => {
   expect(moves(join(folder, "none"))).toEqual([]);
 });
 
-test("a second command is kept away while the first lives, and a dead one's lock is taken over", () => {
+test("a second command is locked out while the first is alive, and a dead command's lock is taken over", () => {
   const release = lockMoves(folder);
   expect(() => lockMoves(folder)).toThrow(`(process ${process.pid})`);
   release();

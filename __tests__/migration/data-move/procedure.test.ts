@@ -62,14 +62,14 @@ test("a move ends with the data in the new Convex, the legacy processes on it, a
   expect(record.freeze.haltedSeconds).toBeGreaterThan(record.freeze.stoppedSeconds);
 });
 
-test("nothing secret is in the journal, in what was said, or in Consul", async () => {
+test("no secret is in the journal, the output or Consul", async () => {
   const { world, journal } = await moved();
   const told = JSON.stringify([journal.lines, world.said, world.state.evidence]);
   expect(told).not.toContain("s3cret-of-convex");
   expect(told).not.toContain("t0p-secret");
 });
 
-test("trading halts before orders are reconciled, the worker stops before the API, and what is moved is exported once both are seen dead", async () => {
+test("trading halts before orders are reconciled, the worker stops before the API, and the export starts once both are confirmed dead", async () => {
   const { world } = await moved();
   const at = (call: string): number => world.calls.indexOf(call);
   expect(at("api.setKillSwitch")).toBeLessThan(at("api.reconcile"));
@@ -80,7 +80,7 @@ test("trading halts before orders are reconciled, the worker stops before the AP
   expect(at("host.replaceFile")).toBeLessThan(at("host.start"));
 });
 
-describe("a killed move is taken up again", () => {
+describe("a killed move resumes", () => {
   let ENTRIES = 0;
   let CALLS = 0;
   let end: unknown;
@@ -89,7 +89,7 @@ describe("a killed move is taken up again", () => {
     [ENTRIES, CALLS, end] = [journal.lines.length, world.calls.length, settled(world)];
   });
 
-  test("after any entry of the journal, with the same end", async () => {
+  test("after any entry of the journal, and reaches the same end state", async () => {
     for (let entry = 1; entry < ENTRIES; entry++) {
       const world = new FakeWorld();
       const journal = new MemoryJournal(world);
@@ -99,7 +99,7 @@ describe("a killed move is taken up again", () => {
     }
   });
 
-  test("before or after any call, with the same end", async () => {
+  test("before or after any call, and reaches the same end state", async () => {
     for (let call = 1; call <= CALLS; call++) {
       for (const after of [false, true]) {
         const world = new FakeWorld();
@@ -111,7 +111,7 @@ describe("a killed move is taken up again", () => {
     }
   });
 
-  test("an undo from any point before the thaw gives the start, killed itself or not", async () => {
+  test("an undo from any point before the thaw restores the initial state, even if the undo is killed", async () => {
     const start = settled(new FakeWorld());
     await fc.assert(
       fc.asyncProperty(
@@ -137,7 +137,7 @@ describe("a killed move is taken up again", () => {
     );
   });
 
-  test("after any entry before the thaw, likewise", async () => {
+  test("an undo after any journal entry before the thaw restores the initial state", async () => {
     const start = settled(new FakeWorld());
     for (let entry = 1; entry < ENTRIES; entry++) {
       const world = new FakeWorld();
@@ -154,7 +154,7 @@ describe("a killed move is taken up again", () => {
   });
 });
 
-test("what the target held comes back with the undo", async () => {
+test("an undo restores the target's previous data", async () => {
   const world = new FakeWorld();
   world.state.target.rows = { old: ["o1", "o2"] };
   const journal = new MemoryJournal(world, true);
@@ -164,7 +164,7 @@ test("what the target held comes back with the undo", async () => {
   expect(world.state.target.rows).toEqual({ old: ["o1", "o2"] });
 });
 
-test("after the thaw an undo is refused, unless what was written since is given up", async () => {
+test("after the thaw an undo is refused, unless the new writes are given up", async () => {
   const operator = new Operator();
   const { disk, faults } = operator.world;
   faults.workerWritesNothing = true;
@@ -176,7 +176,7 @@ test("after the thaw an undo is refused, unless what was written since is given 
   expect([...disk].find(([path]) => path.endsWith("/given-up.zip"))?.[1].trades).toEqual(["t1", "t2"]);
 });
 
-test("a finished move goes back likewise, killed on the way or not, and what was written since is in a file", async () => {
+test("a finished move is undone even if the undo is killed, and the new writes are saved to a file", async () => {
   const { world: whole, journal: done } = await moved();
   const calls = whole.calls.length;
   await undoMove(options(whole, done), true);
@@ -192,7 +192,7 @@ test("a finished move goes back likewise, killed on the way or not, and what was
   }
 });
 
-test("an interrupt ends between two steps, with the journal at what is true", async () => {
+test("an interrupt stops the move between two steps, and the journal matches the actual state", async () => {
   const [world, stop] = [new FakeWorld(), new AbortController()];
   const journal = new MemoryJournal(world);
   const { title } = PLAN.find(({ id }) => id === "announce")!;
@@ -202,7 +202,7 @@ test("an interrupt ends between two steps, with the journal at what is true", as
   expect(world.state.running).toEqual({ worker: true, api: true });
 });
 
-test("each step's name is its own, and freezing and thawing are in one piece each", () => {
+test("step ids are unique, and the freeze and thaw phases are each contiguous", () => {
   expect(new Set(PLAN.map(({ id }) => id)).size).toBe(PLAN.length);
   expect(PLAN.map(({ phase }) => phase).join(" ")).toMatch(/^(prepare ?)+(freeze ?)+(thaw ?)+$/);
 });

@@ -271,7 +271,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   };
   const killSwitch = async () => (await world.api.killSwitch()).enabled;
 
-  test("nothing stands in the way", async () => {
+  test("finds no blockers", async () => {
     expect(
       (
         await runPreflight({
@@ -283,7 +283,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     ).toEqual([]);
   });
 
-  test("interrupted after the import and undone, legacy goes on as if nothing had been", async () => {
+  test("after an interrupt that follows the import and an undo, legacy runs as before", async () => {
     const before = readFileSync(join(checkout, "backend/.env"), "utf8");
     const interrupted = new AbortController();
     const first = mover("m1", {
@@ -306,7 +306,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     );
   });
 
-  test("moved for good, every row and file is there, and the worker writes into the new one", async () => {
+  test("after a completed move, every row and file is there, and the worker writes to the new Convex", async () => {
     const second = mover("m2");
     await performMove(second);
     const { done } = replayJournal(second.journal.entries());

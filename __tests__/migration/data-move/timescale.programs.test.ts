@@ -98,7 +98,7 @@ described("with a Postgres of this machine", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("what is copied reads the same, again and again, and is gone when it is cleared", async () => {
+  test("the copy matches the source, can be repeated, and is removed when cleared", async () => {
     const database = moved();
     expect(await database.check(false)).toEqual([]);
     await database.copy();
@@ -191,13 +191,13 @@ described("with a Postgres of this machine", () => {
       await database.clear();
     });
 
-  test("another database than the environment names is not moved", async () => {
+  test("a database other than the one that the environment names is not moved", async () => {
     expect(await moved("legacy", "other").check(false)).toEqual([
       expect.stringMatching(/127\.0\.0\.1:\d+\/legacy.*127\.0\.0\.1:\d+\/other/),
     ]);
   });
 
-  test("one that is not reached is said, without its password", async () => {
+  test("an unreachable database is reported without its password", async () => {
     const problems = await timescale({
       named: { host: "127.0.0.1", port: port(number), database: "none", schema: "public" },
       checkout: folder,

@@ -23,7 +23,7 @@ const changes = (calls: readonly string[]): string[] =>
 test.each([
   ["Nomad's worker", "worker"],
   ["Nomad's API", "traffic"],
-] as const)("nothing goes back beside %s", async (scene, key) => {
+] as const)("nothing is undone beside %s", async (scene, key) => {
   const operator = await moved();
   const { calls, state } = operator.world;
   state.owners[key] = "nomad";
@@ -50,7 +50,7 @@ test("the platform's Convex is not emptied when the worker was given to Nomad wh
   expect(state.target.rows).toEqual({});
 });
 
-test("an env file whose backup is gone is not taken for one that is back, and what it names is not emptied", async () => {
+test("an env file whose backup is missing does not count as reverted, and the Convex that it names is not emptied", async () => {
   const operator = await moved();
   const { state } = operator.world;
   for (const path of Object.keys(state.files)) if (path.includes(".before-move-")) delete state.files[path];
@@ -69,7 +69,7 @@ test("a file that was set to the platform's Convex by hand keeps the processes f
   expect([state.running.worker, "trades" in state.target.rows]).toEqual([false, true]);
 });
 
-test("a process that comes up on the platform's Convex all the same is seen before that is emptied", async () => {
+test("a process that still starts on the platform's Convex is detected before that Convex is emptied", async () => {
   const operator = await moved();
   const { host, state } = operator.world;
   const { inspect: look } = host;
@@ -115,7 +115,7 @@ describe("an operator's emergency stop", () => {
     expect(await operator.world.api.killSwitch()).toEqual(STOP);
   });
 
-  test("before the move is as it was afterwards", async () => {
+  test("before the move is unchanged afterwards", async () => {
     const world = new FakeWorld();
     await world.api.setKillSwitch("gold-rl-agent", STOP);
     await moved(world);
@@ -124,7 +124,7 @@ describe("an operator's emergency stop", () => {
 });
 
 describe("after the thaw, before anything is stopped,", () => {
-  test("trading is halted and open orders are reconciled, and the switch is as it was once legacy is on its own Convex", async () => {
+  test("trading is halted and open orders are reconciled, and the kill switch is restored once legacy is on its own Convex", async () => {
     const operator = await moved();
     const { api, host, state } = operator.world;
     state.openOrders = 2;
@@ -141,7 +141,7 @@ describe("after the thaw, before anything is stopped,", () => {
     expect(await api.killSwitch()).toEqual({ enabled: false, reason: null });
   });
 
-  test("orders that do not settle keep everything as it is, and are listed", async () => {
+  test("orders that do not settle block the undo, and are listed", async () => {
     const operator = await moved();
     const { calls, faults, state } = operator.world;
     state.openOrders = 1;
@@ -154,7 +154,7 @@ describe("after the thaw, before anything is stopped,", () => {
     expect(await operator.state()).toBe("undone");
   });
 
-  test("an API that does not answer keeps everything as it is, until it is stated that trading was halted by hand", async () => {
+  test("an unreachable API blocks the undo, until the operator states that trading was halted manually", async () => {
     const operator = await moved();
     const { calls, state } = operator.world;
     state.running.api = false;
@@ -165,7 +165,7 @@ describe("after the thaw, before anything is stopped,", () => {
     expect(state.running).toEqual({ worker: true, api: true });
   });
 
-  test("an app that cannot trade has no switch to throw", async () => {
+  test("no kill switch is set for an app that cannot trade", async () => {
     const operator = new Operator();
     const { calls, faults } = operator.world;
     faults.tradingImpossible = "the store is not configured";
@@ -183,7 +183,7 @@ describe("after the thaw, before anything is stopped,", () => {
     expect(await api.killSwitch()).toEqual({ enabled: true, reason: "losing money" });
   });
 
-  test("once, when it is taken up after the API was stopped", async () => {
+  test("trading is halted only once, even if the undo is resumed after the API was stopped", async () => {
     const world = new FakeWorld();
     const journal = new MemoryJournal(world);
     await performMove(options(world, journal));
@@ -205,7 +205,7 @@ test("the run that legacy's stopped worker left is ended before it starts again"
   expect(state.source.rows.ingestion_runs.join()).not.toContain("running");
 });
 
-test("an undo that has not begun claims nothing: what it asks for may be done", async () => {
+test("an undo that is refused before it starts takes no claim, so the suggested fix can be applied", async () => {
   const operator = await moved();
   const { state } = operator.world;
   const kept = state.source.rows.trades.splice(0, 1);
@@ -216,13 +216,13 @@ test("an undo that has not begun claims nothing: what it asks for may be done", 
   expect(await operator.state()).toBe("undone");
 });
 
-test("the word for trading that was halted by hand is refused before the thaw, where it would mean nothing", async () => {
+test("--trading-halted-by-hand is refused before the thaw, where it would mean nothing", async () => {
   const operator = await frozen();
   await operator.reads("halted by hand before the thaw", "move undo", "--trading-halted-by-hand");
   expect(await operator.state()).toBe("open");
 });
 
-test("a platform's Convex that does not answer keeps legacy from nothing, and is left as it is", async () => {
+test("an unreachable platform Convex does not block legacy's return, and is left unchanged", async () => {
   const operator = await moved();
   const { state, target } = operator.world;
   const rows = structuredClone(state.target.rows.trades);
@@ -234,7 +234,7 @@ test("a platform's Convex that does not answer keeps legacy from nothing, and is
   expect(state.files["backend/.env"]).not.toContain(NEW_URL);
 });
 
-test("what is given up is not replaced while its export is damaged", async () => {
+test("the platform's data is not replaced while its export is damaged", async () => {
   const operator = await moved();
   const { faults, state } = operator.world;
   faults.exportDamaged = true;

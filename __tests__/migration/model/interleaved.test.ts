@@ -92,7 +92,7 @@ const typed = fc.record({ command: fc.constantFrom(...COMMANDS), fate });
 const terminal = fc.array(typed, { minLength: 1, maxLength: 4 });
 const stretches = fc.array(fc.integer({ min: 0, max: 90 }), { minLength: 4, maxLength: 12 });
 
-test("in any order, one worker, and all data", async () => {
+test("in any order, at most one worker runs and no data is lost", async () => {
   const inAnyOrder = fc.asyncProperty(terminal, terminal, stretches, async (one, other, order) =>
     expect(await play([one, other], order)).toEqual([]),
   );
@@ -107,10 +107,10 @@ async function givenAway(broken?: boolean): Promise<Set<string>> {
   return wrong;
 }
 
-test("given away in the midst of a data move, the worker stays one", async () => {
+test("giving the worker to Nomad during a data move never runs two workers", async () => {
   expect(await givenAway()).toEqual(new Set());
 });
 
-test("planted: without claims and a look at the owner it does not", async () => {
+test("planted: without claims and the owner check, two workers run", async () => {
   expect(await givenAway(true)).toContain("two workers ran");
 });

@@ -96,7 +96,7 @@ describeUnless(skipped, "cutover", () => {
     folder.remove();
   });
 
-  test("the first deploy leaves everything with legacy; what run time changed, no deploy takes back", async () => {
+  test("the first deploy leaves everything with legacy, and no deploy reverts a run-time change", async () => {
     write(address, {});
     expect((await folder.run("apply", "-input=false", "-auto-approve")).status).toBe(0);
     expect(await Promise.all(["worker-owner", "traffic", "sections"].map((key) => get(`gvfx/${key}`)))).toEqual([
@@ -110,7 +110,7 @@ describeUnless(skipped, "cutover", () => {
     expect(await get("gvfx/worker-owner")).toBe("nomad");
   });
 
-  test("keys that are there when the state is lost are taken over as they are", async () => {
+  test("existing keys are adopted unchanged after the state is lost", async () => {
     folder.discardState();
     expect((await folder.run("apply", "-input=false", "-auto-approve")).status).toBe(0);
     expect(await get("gvfx/worker-owner")).toBe("nomad");
@@ -131,7 +131,7 @@ describeUnless(skipped, "cutover", () => {
     expect(await folder.run("plan", "-input=false")).toMatchObject({ status: 0 });
   });
 
-  test("destroy takes the switches along", async () => {
+  test("destroy removes the switches", async () => {
     write(address, {});
     expect((await folder.run("destroy", "-input=false", "-auto-approve")).status).toBe(0);
     expect((await fetch(`${address}/v1/kv/gvfx/traffic`)).status).toBe(404);

@@ -76,7 +76,7 @@ describeUnless(skipped, "an image without a digest", () => {
     expect(apply.output).not.toMatch(/connection refused/);
   });
 
-  test("is no matter once it has one, nor where the environment does not ask for it", async () => {
+  test("is accepted once it has a digest, or when the environment does not require one", async () => {
     for (const [images, required] of [
       [pinned, true],
       [unpinned, false],

@@ -20,7 +20,7 @@ afterEach(() => {
 const app = join("cdktf.out", "stacks", "app", "cdk.tf.json");
 const edited = "{}";
 
-test("the stacks lie where a deploy looks for them, and are made anew once sources, environment, a file of it or their texts are others", async () => {
+test("the stacks are written where a deploy expects them, and regenerated when the sources, the environment, one of its files or the output changes", async () => {
   const { stacks, held } = await synthesizeCached(environment, "one");
   expect([Object.keys(stacks).sort(), held > 10]).toEqual([[...STACK_IDS].sort(), true]);
   for (const stack of STACK_IDS) expect(existsSync(join("cdktf.out", "stacks", stack, "cdk.tf.json"))).toBe(true);

@@ -2,7 +2,7 @@
 import { stackVariables } from "../../../scripts/systems/connect";
 import { environment } from "../../jobs/worked-example";
 
-test("TFE_TOKEN is for the host of the environment's states, unless that has a token of its own", () => {
+test("TFE_TOKEN is used for the environment's state host, unless that host has its own token", () => {
   const backend = {
     kind: "hcp",
     hostname: "tfe.example-org.com",
