@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands before a tool on the PATH of the quick tests, by a link of its name in bin/, and refuses what macOS lacks.
+# Wraps a tool on the quick tests' PATH, through a symlink in bin/, and refuses options that macOS lacks.
 tool=${0##*/}
 case "$tool $* " in
   "stat -c"* | "stat --"* | "date "*%N* | "date "*"-d "* | "date --"* | "find "*" -printf "* | "mv -T"* | "du -"*b" "*) ;;

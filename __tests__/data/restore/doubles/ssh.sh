@@ -1,4 +1,4 @@
 #!/bin/sh
-# A double of ssh: every node is this machine. What a node would run is the last argument.
+# A double of ssh: every node is this machine. The last argument is the remote command.
 for command; do :; done
 exec sh -c "$command"
