@@ -22,7 +22,7 @@ export type Facts = z.infer<typeof facts>;
 export const planSchema = z.strictObject({
   /** Hex SHA-256 of the plan's other fields. */
   hash: z.string(),
-  /** Hash of the ledger's last entry when the plan was created, or `NO_ENTRY` if the ledger was empty. */
+  /** Hash of the ledger's last entry when the plan was created, or "none" if the ledger was empty. */
   parent: z.string(),
   environment: z.string(),
   direction: z.enum(DIRECTIONS),
