@@ -7,7 +7,7 @@ module.exports = {
   roots: ["<rootDir>/__tests__"],
   testMatch: ["**/*.programs.test.ts"],
   transform: {
-    "\\.ts$|/runtime/.+\\.mjs$|/age-encryption/.+\\.js$": [
+    "\\.ts$|/age-encryption/.+\\.js$": [
       "@swc/jest",
       {
         jsc: { parser: { syntax: "typescript" }, target: "es2022" },

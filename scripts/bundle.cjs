@@ -54,7 +54,7 @@ function sourceFiles(entry) {
     else walk(source);
   }
   // The runtime bundles are outputs of synth.
-  return files.filter((path) => !/^runtime\/[^/]+\.mjs$/.test(path));
+  return files.filter((path) => !/^runtime\/[^/]+\.(mjs|css|html)$/.test(path));
 }
 
 /** Returns a hash of the path and content of every source file. */

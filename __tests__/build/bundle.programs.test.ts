@@ -136,8 +136,41 @@ test("an edit in runtime/ changes the source hash, although no bundle contains t
     }).stdout;
   const before = sources();
   expect(before).toMatch(/^[0-9a-f]{64}\n$/);
-  appendFileSync(join(copy, "runtime", "guardian", "verdict.mjs"), "\n// A comment.\n");
+  appendFileSync(join(copy, "runtime", "guardian", "verdict.ts"), "\n// A comment.\n");
   expect(sources()).not.toBe(before);
+});
+
+test("comments and formatting in runtime/ change no stack, and an edit of its code does", () => {
+  const stacks = () => {
+    expect(synth()).toMatchObject({ status: 0, stderr: "" });
+    return ["foundation", "data-plane", "app", "cutover"].map((name) =>
+      readFileSync(join(copy, "cdktf.out", "stacks", name, "cdk.tf.json"), "utf8"),
+    );
+  };
+  const runtime = join(copy, "runtime");
+  const edit = (file: string, change: (source: string) => string) =>
+    writeFileSync(join(runtime, file), change(readFileSync(join(runtime, file), "utf8")));
+  const before = stacks();
+
+  const layout = "--print-width 50 --use-tabs --single-quote --no-semi --arrow-parens avoid --end-of-line crlf";
+  const formatted = spawnSync(
+    join(root, "node_modules/.bin/prettier"),
+    ["--write", ...layout.split(" "), "*/*.{ts,css}"],
+    { cwd: runtime, encoding: "utf8" },
+  );
+  const files = formatted.stdout.match(/^\S+/gm)!;
+  expect(files).toEqual(expect.arrayContaining(["worker-lease/protocol.ts", "dashboard/style.css"]));
+  for (const file of files) {
+    const comment = file.endsWith(".css") ? "/* Edited. */" : "// Edited.";
+    edit(file, (source) => `/** Edited. */\n${source.replace(/ \{\r$/gm, ` { ${comment}`)}`);
+  }
+  edit("dashboard/index.html", (source) => source.replaceAll("\n", "\n\t<!-- Edited. -->\n"));
+  edit("wal-receiver.sh", (source) => source.replace(/^ *# .*$/gm, "# Edited.\n# Twice."));
+  expect(stacks()).toEqual(before);
+
+  edit("worker-lease/start.ts", (source) => `${source}globalThis.edited = true;\n`);
+  expect(stacks().map((stack, index) => stack !== before[index])).toEqual([false, false, true, false]);
+  cpSync(join(root, "runtime"), runtime, { recursive: true });
 });
 
 test.each(["scripts/command/json.ts", "scripts/build/lazy-archiver.cjs"])("an edit of %s reaches synth", (path) => {

@@ -19,6 +19,8 @@ import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 import { SOURCES } from "../../environments/place";
 
 const BUILDER = "constructs/jobs/runtime-bundle.cjs";
+const COMPILER = "constructs/jobs/runtime-compile.cjs";
+const SOURCE_ENTRIES = ["backup", "guardian", "version.ts", "worker-lease"];
 let folder: string;
 const inPackage = (path: string) => join(folder, "node_modules/platform", path);
 
@@ -26,10 +28,9 @@ beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), "gvfx-runtime-bundle-"));
   for (const path of [
     BUILDER,
+    COMPILER,
     "environments/compile.cjs",
-    "runtime/backup",
-    "runtime/guardian",
-    "runtime/worker-lease",
+    ...SOURCE_ENTRIES.map((name) => `runtime/${name}`),
   ])
     cpSync(join(SOURCES, path), inPackage(path), { recursive: true });
   cpSync(join(SOURCES, "node_modules/aws4fetch"), inPackage("../aws4fetch"), { recursive: true });
@@ -45,19 +46,23 @@ async function load(name = "backup"): Promise<{ text: string; file?: string; bui
   return JSON.parse((await promisify(execFile)(process.execPath, ["-e", script], { cwd: inPackage(".") })).stdout);
 }
 
-test.each(["worker-lease", "backup"])("%s is built once, as in a checkout, and imports only Node", async (name) => {
-  const text = programText(`${name}.mjs`);
-  expect(await load(name)).toMatchObject({ text, built: true });
-  expect(await load(name)).toMatchObject({ text, built: false });
-  expect(readFileSync(inPackage(`runtime/${name}.mjs`), "utf8")).toBe(text);
-  expect(text).not.toMatch(/^import .* from "(?!node:)/m);
-});
+test.each(["worker-lease", "backup", "guardian"])(
+  "%s is built once, as in a checkout, and imports only Node",
+  async (name) => {
+    const text = programText(`${name}.mjs`);
+    expect(await load(name)).toMatchObject({ text, built: true });
+    expect(await load(name)).toMatchObject({ text, built: false });
+    expect(readFileSync(inPackage(`runtime/${name}.mjs`), "utf8")).toBe(text);
+    expect(text).not.toMatch(/^import .* from "(?!node:)/m);
+  },
+);
 
 test.each([
-  ["runtime/backup/run.mjs", true],
-  ["runtime/guardian/http.mjs", true],
+  ["runtime/backup/run.ts", true],
+  ["runtime/guardian/http.ts", true],
   ["../aws4fetch/dist/aws4fetch.esm.mjs", true],
   [BUILDER, false],
+  [COMPILER, false],
   ["runtime/backup.mjs", false],
   ["dist/runtime/backup.json", false],
 ])("an edit of %s causes a rebuild", async (path, delivered) => {
@@ -70,8 +75,8 @@ test.each([
 
 test("a missing module is an error, although an older bundle exists", async () => {
   await load();
-  rmSync(inPackage("runtime/backup/run.mjs"));
-  await expect(load()).rejects.toThrow('Could not resolve "./run.mjs"');
+  rmSync(inPackage("runtime/backup/run.ts"));
+  await expect(load()).rejects.toThrow('Could not resolve "./run"');
 });
 
 test("concurrent first runs agree and leave a valid cache", async () => {
@@ -85,5 +90,5 @@ test("a bundle that cannot be saved is built in memory", async () => {
   writeFileSync(inPackage("dist"), "");
   expect(await load()).toEqual({ text: programText("backup.mjs"), built: true });
   expect(() => bundleFile(inPackage("."), "backup")).toThrow("cannot write runtime/backup.mjs");
-  expect(readdirSync(inPackage("runtime")).sort()).toEqual(["backup", "backup.mjs", "guardian", "worker-lease"]);
+  expect(readdirSync(inPackage("runtime")).sort()).toEqual([...SOURCE_ENTRIES, "backup.mjs"].sort());
 });

@@ -95,8 +95,8 @@ describe("dead after the last renewal", () => {
   });
 
   test("the reason is worded as the protocol words it", () => {
-    expect(readFileSync("runtime/worker-lease/protocol.mjs", "utf8")).toContain(
-      "`no renewal for ${Math.round(silent)} ms`",
+    expect(readFileSync("runtime/worker-lease/protocol.ts", "utf8")).toContain(
+      "`no renewal for ${Math.round(sinceRenewalMs)} ms`",
     );
   });
 });

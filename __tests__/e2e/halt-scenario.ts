@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../contracts/services";
 import { HALTED_STATUS } from "../../contracts/trading";
-import { BREAKER_REASON } from "../../runtime/guardian/halt-record.mjs";
+import { BREAKER_REASON } from "../../runtime/guardian/halt-record";
 import { run } from "../../scripts/systems/run";
 import type { TradingState } from "../../scripts/trading/state";
 import { askApp, eventually, GVFX_LAB, gvfxLab, LAB } from "./lab-fixture";

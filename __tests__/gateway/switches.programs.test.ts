@@ -2,7 +2,7 @@ import { request } from "node:http";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { switchesTemplate, SWITCH_SKEW } from "../../constructs/gateway/switches";
-import { formatRecord, parseRecord } from "../../runtime/guardian/halt-record.mjs";
+import { formatRecord, parseRecord } from "../../runtime/guardian/halt-record";
 import { BackendDouble } from "./backend-double";
 import { DnsDouble } from "./dns-double";
 import { describeWithHaproxy, type GatewayOptions, LiveGateway, text, until } from "./live-gateway";

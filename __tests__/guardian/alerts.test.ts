@@ -1,8 +1,8 @@
 /** Alert formats and the delivery queue. The destination is a double. */
 import { createServer, type AddressInfo } from "node:net";
-import { Alerts } from "../../runtime/guardian/alerts.mjs";
-import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/guardian/destination.mjs";
-import { checkEndpoint } from "../../runtime/guardian/probes.mjs";
+import { Alerts } from "../../runtime/guardian/alerts";
+import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/guardian/destination";
+import { checkEndpoint } from "../../runtime/guardian/probes";
 import { double, type Double } from "./doubles";
 
 const ALERT = {

@@ -1,6 +1,6 @@
 /** The guardian's watch over the backup stream's report, against a double of Nomad's variables. */
+import { StreamWatch } from "../../runtime/guardian/backup-stream";
 import { double, NomadVariables, type Double } from "./doubles";
-import { program } from "./program";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
 const SETTINGS = { job: "gvfx-backup-stream", variable: "gvfx/backup/stream", maxLagMs: 120_000, namespace: "gvfx" };
@@ -11,13 +11,13 @@ let explained: boolean;
 let nomad: NomadVariables;
 let server: Double;
 let alerts: [second: number, severity: string][];
-let watch: InstanceType<typeof program.StreamWatch>;
+let watch: StreamWatch;
 
 beforeEach(async () => {
   [now, explained, alerts] = [0, false, []];
   nomad = new NomadVariables();
   server = await double(nomad.answer);
-  watch = new program.StreamWatch(
+  watch = new StreamWatch(
     SETTINGS,
     { address: server.url, token: "nomad-token" },
     { now: () => START + now * 1_000, log: () => undefined },

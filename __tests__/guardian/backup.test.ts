@@ -1,6 +1,7 @@
 /** The guardian's watch over the backup: late, in time again, unknown; and what Prometheus reads. */
+import { BackupWatch } from "../../runtime/guardian/backup";
+import { metricsText } from "../../runtime/guardian/metrics";
 import { double, NomadVariables, type Double } from "./doubles";
-import { program } from "./program";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
 const MINUTE = 60_000;
@@ -11,7 +12,7 @@ describe("the watch", () => {
   let now = START;
   let nomad: NomadVariables;
   let server: Double;
-  let said: { severity: string; summary: string; facts: Record<string, string> }[];
+  let said: { severity: string; summary: string; facts: Record<string, string | number> }[];
   let log: string[];
 
   beforeEach(async () => {
@@ -24,7 +25,7 @@ describe("the watch", () => {
   afterEach(() => server.close());
 
   const watch = (settings = {}) =>
-    new program.BackupWatch(
+    new BackupWatch(
       { ...SETTINGS, ...settings, namespace: "gvfx" },
       { address: server.url, token: "nomad-token" },
       { now: () => now, log: (_level, message) => log.push(message) },
@@ -125,7 +126,7 @@ describe("the watch", () => {
       duration_seconds: 60,
       late_after_seconds: 2_400,
     });
-    const text = program.metricsText({
+    const text = metricsText({
       triggers: {},
       overall: "pass",
       gauges: {},

@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { jobViolations } from "../../constructs/guardrails/rules";
 import { guardianJob } from "../../constructs/jobs/guardian";
 import { guardianSettings, type GuardianSettings } from "../../constructs/jobs/guardian-settings";
+import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 import { jobRules } from "../../constructs/consul/consul-rules";
 import { escapeTemplates, unescapeTemplates } from "../../constructs/nomad/job";
 import { renderJob, renderJobJson } from "../../constructs/nomad/render";
@@ -12,7 +13,6 @@ import { JOBS } from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { environment, pinned } from "../jobs/worked-example";
-import { FOLDER } from "./program";
 
 const job = renderJob(guardianJob(environment, pinned));
 const [task] = job.TaskGroups[0].Tasks;
@@ -38,13 +38,12 @@ test("is one copy with its own identity in Nomad, Consul and Vault, and a health
 });
 
 test("delivers the whole program, unchanged by Nomad's templates and Terraform's", () => {
-  const names = readdirSync(FOLDER).filter((name) => name.endsWith(".mjs"));
-  expect(names.length).toBeGreaterThan(5);
-  for (const name of names) {
-    const text = readFileSync(join(FOLDER, name), "utf8");
-    expect(template(`local/${name}`).EmbeddedTmpl).toBe(text);
-    expect(text).not.toContain("{{");
-  }
+  const text = readFileSync(bundleFile(join(__dirname, "..", ".."), "guardian"), "utf8");
+  const programs = task.Templates!.map(({ DestPath }) => DestPath).filter((path) => path.endsWith(".mjs"));
+  expect(programs).toEqual(["local/guardian.mjs"]);
+  expect(template("local/guardian.mjs").EmbeddedTmpl).toBe(text);
+  expect(text).not.toMatch(/(from|import) "\./);
+  expect(text).not.toContain("{{");
   const json = renderJobJson(guardianJob(environment, pinned));
   expect(unescapeTemplates(escapeTemplates(json))).toBe(json);
   // What Terraform would read as an escape already, and take a character away from.

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Backlog } from "../../runtime/guardian/backlog";
+import { Ledger } from "../../runtime/guardian/ledger";
 import { double, NomadVariables, TOKENS, type Double } from "./doubles";
-import { program } from "./program";
 
-const { Backlog, Ledger } = program;
 const FOLDER = "gvfx/cutover/guardian";
 let now = Date.parse("2026-01-01T12:00:00Z");
 const clock = () => now;

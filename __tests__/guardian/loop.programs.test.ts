@@ -3,9 +3,10 @@ import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 import { Api, ConsulKv, double, KEYS, NomadSystemJob, NomadVariables, TOKENS, type Double } from "./doubles";
-import { FOLDER } from "./program";
 
+const BUNDLE = bundleFile(join(__dirname, "..", ".."), "guardian");
 const RUNTIMES = [
   ["node", process.execPath],
   ["bun", "bun"],
@@ -108,7 +109,7 @@ class Stage {
       summaryIntervalMs: 500,
     };
     writeFileSync(join(this.folder, "settings.json"), JSON.stringify(settings));
-    this.program = spawn(command, [join(FOLDER, "guardian.mjs"), join(this.folder, "settings.json")], {
+    this.program = spawn(command, [BUNDLE, join(this.folder, "settings.json")], {
       env: {
         PATH: process.env.PATH,
         ...TOKENS,
@@ -410,11 +411,10 @@ describe("when its surroundings fail", () => {
 
   test("without a token it does not start, and says which one", () => {
     const others = { ...TOKENS, API_TOKEN: "" };
-    const { status, stdout } = spawnSync(
-      process.execPath,
-      [join(FOLDER, "guardian.mjs"), join(__dirname, "..", "..", "package.json")],
-      { env: { PATH: process.env.PATH, ...others }, encoding: "utf8" },
-    );
+    const { status, stdout } = spawnSync(process.execPath, [BUNDLE, join(__dirname, "..", "..", "package.json")], {
+      env: { PATH: process.env.PATH, ...others },
+      encoding: "utf8",
+    });
     expect(status).toBe(1);
     expect(stdout).toContain("API_TOKEN is not set");
   });

@@ -1,7 +1,7 @@
 /** What Prometheus posts, as its own notifier writes it, and what the operator is told. */
 import { Readable } from "node:stream";
 import type { IncomingMessage } from "node:http";
-import { program } from "./program";
+import { MeasuredAlerts } from "../../runtime/guardian/measured";
 
 const START = Date.parse("2026-01-01T00:00:00Z");
 const NODE_AWAY = {
@@ -12,10 +12,10 @@ const NODE_AWAY = {
 
 let now: number;
 let told: (readonly [severity: string, summary: string])[];
-let alerts: { take(request: IncomingMessage): Promise<number> };
+let alerts: MeasuredAlerts;
 beforeEach(() => {
   [now, told] = [START, []];
-  alerts = new program.MeasuredAlerts(
+  alerts = new MeasuredAlerts(
     () => now,
     (severity, summary) => void told.push([severity, summary]),
   );

@@ -1,10 +1,10 @@
 /** A second worker is detected by the passes of the app's data source monitor, and one worker never is. */
 import fc from "fast-check";
 import { monitorSources, sourceStatuses } from "../../lab/doubles/backend/sources";
-import { MonitorPasses } from "../../runtime/guardian/monitor-passes.mjs";
+import { MonitorPasses } from "../../runtime/guardian/monitor-passes";
+import { Sources } from "../../runtime/guardian/sources";
 import { MemoryStore } from "../lab/backend/store-double";
 import { double } from "./doubles";
-import { program } from "./program";
 
 const WINDOW_MS = 600_000;
 const iso = (seconds: number): string => new Date(seconds * 1_000).toISOString();
@@ -78,8 +78,15 @@ test("through the API: the double's passes count, overlapping runs and unreadabl
     status: 200,
     body: path === "/data-sources/status" ? statuses : { data },
   }));
-  const settings = { api: api.url, probeTimeoutMs: 5_000, readTimeoutMs: 5_000, runTimeoutMs: 0, lookBackMs: 0 };
-  const sources = new program.Sources({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
+  const settings = {
+    api: api.url,
+    rlService: api.url,
+    probeTimeoutMs: 5_000,
+    readTimeoutMs: 5_000,
+    runTimeoutMs: 0,
+    lookBackMs: 0,
+  };
+  const sources = new Sources({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
   const sample = async () => {
     await sources.probeApi();
     const { duplicates } = await sources.readIngestion({ duplicates: WINDOW_MS, failures: WINDOW_MS }, true);

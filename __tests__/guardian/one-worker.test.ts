@@ -1,13 +1,14 @@
 /** Two workers: the app's own kill switch halts trading, once, and an alert says what was done. */
+import { OneWorker } from "../../runtime/guardian/one-worker";
+import type { Judgement, Verdict } from "../../runtime/guardian/verdict";
 import { double, type Double } from "./doubles";
-import { program, type Judgement, type Verdict } from "./program";
 
 let api: Double;
 let killSwitch: { on: boolean; reason: string | undefined };
 let fails: boolean;
 let store: "healthy" | "unreadable" | "read-only";
 let told: string[];
-let guard: InstanceType<typeof program.OneWorker>;
+let guard: OneWorker;
 beforeEach(async () => {
   [killSwitch, fails, told] = [{ on: false, reason: undefined }, false, []];
   store = "healthy";
@@ -23,7 +24,7 @@ beforeEach(async () => {
     killSwitch = { on: enabled, reason };
     return { status: 200, body: { enabled, reason } };
   });
-  guard = new program.OneWorker({ api: api.url, readTimeoutMs: 1_000 }, "token", (severity, summary) =>
+  guard = new OneWorker({ api: api.url, readTimeoutMs: 1_000 }, "token", (severity, summary) =>
     told.push(`${severity}: ${summary}`),
   );
 });
@@ -78,7 +79,7 @@ describe("beside the app's circuit breaker", () => {
     trip: () => (killSwitch = { on: true, reason: BREAKER }),
     cooldown: () => killSwitch.reason === BREAKER && clear(),
     clear,
-    restart: () => (guard = new program.OneWorker({ api: api.url, readTimeoutMs: 1_000 }, "token", () => undefined)),
+    restart: () => (guard = new OneWorker({ api: api.url, readTimeoutMs: 1_000 }, "token", () => undefined)),
     unreadable: () => (store = "unreadable"),
     readOnly: () => (store = "read-only"),
     healthy: () => (store = "healthy"),

@@ -1,12 +1,12 @@
 /** Paging, on a simulated clock, with production's timings. Consul, Nomad and the services are doubles. */
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
-import { AutoRollback } from "../../runtime/guardian/auto-rollback.mjs";
-import { Claims } from "../../runtime/guardian/claims.mjs";
-import { formatRecord } from "../../runtime/guardian/halt-record.mjs";
-import { Observer } from "../../runtime/guardian/observer.mjs";
-import { Outages } from "../../runtime/guardian/outages.mjs";
-import { Switches } from "../../runtime/guardian/rollback.mjs";
-import { TradingHalt } from "../../runtime/guardian/trading-halt.mjs";
+import { AutoRollback } from "../../runtime/guardian/auto-rollback";
+import { Claims } from "../../runtime/guardian/claims";
+import { formatRecord } from "../../runtime/guardian/halt-record";
+import { Observer } from "../../runtime/guardian/observer";
+import { Outages } from "../../runtime/guardian/outages";
+import { Switches } from "../../runtime/guardian/rollback";
+import { TradingHalt } from "../../runtime/guardian/trading-halt";
 import { environment } from "../jobs/worked-example";
 import { ConsulKv, double, KEYS, type Double } from "./doubles";
 

@@ -1,7 +1,6 @@
+import { ROLLED_BACK_BY_GUARDIAN, Switches, type Move } from "../../runtime/guardian/rollback";
 import { ConsulKv, double, KEYS, TOKENS, type Double } from "./doubles";
-import { program, type Move } from "./program";
 
-const { Switches, ROLLED_BACK_BY_GUARDIAN } = program;
 let consul: Double;
 let kv: ConsulKv;
 const moves: Move[] = [];

@@ -1,7 +1,6 @@
+import { failedRuns, provesFreshness, unresolvedRetries, type Run } from "../../runtime/guardian/runs";
 import { CLOSED_SUMMARY } from "../../scripts/data/convex/runs";
-import { program, type Run } from "./program";
 
-const { failedRuns, unresolvedRetries, provesFreshness } = program;
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number) => new Date(NOW - seconds * 1_000).toISOString();
 const WINDOW = { now: NOW, windowMs: 600_000, timeoutMs: 1_800_000 };

@@ -1,6 +1,7 @@
 /** Service jobs that Nomad has given up, or whose copies are all on one node: when the guardian acts, and how often. */
+import { GivenUpJobs } from "../../runtime/guardian/given-up";
+import { Spread } from "../../runtime/guardian/spread";
 import { double, NomadServiceJob, type Double } from "./doubles";
-import { program } from "./program";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -26,7 +27,7 @@ const during = async (watch: { look(): Promise<void> }, ms: number) => {
 
 describe("a job that Nomad has given up", () => {
   const revival = () =>
-    new program.GivenUpJobs(
+    new GivenUpJobs(
       {
         ids: ["gvfx-api"],
         lookIntervalMs: 10 * SECOND,
@@ -104,7 +105,7 @@ describe("a job that Nomad has given up", () => {
 
 describe("copies on one node", () => {
   const spread = () =>
-    new program.Spread(
+    new Spread(
       {
         ids: ["gvfx-api"],
         lookIntervalMs: 10 * SECOND,

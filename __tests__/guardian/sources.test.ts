@@ -1,7 +1,7 @@
+import type { Run } from "../../runtime/guardian/runs";
+import { probe, Sources } from "../../runtime/guardian/sources";
 import { Api, double, TOKENS, type Double } from "./doubles";
-import { program, type Run } from "./program";
 
-const { probe, Sources } = program;
 const now = () => 1_000;
 const answered = (status: number) => probe(Promise.resolve({ status, text: "" }), now);
 const broken = (code: string) => probe(Promise.reject(Object.assign(new Error("no"), { code })), now);

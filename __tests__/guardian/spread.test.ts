@@ -1,6 +1,6 @@
 /** Rebalancing is bounded, whatever becomes of the replacement. */
+import { Spread } from "../../runtime/guardian/spread";
 import { double, NomadServiceJob } from "./doubles";
-import { program } from "./program";
 
 const HOUR = 3_600_000;
 
@@ -21,7 +21,7 @@ test.each([
       placedAt = now;
     };
     const server = await double(nomad.answer);
-    const spread = new program.Spread(
+    const spread = new Spread(
       { ids: ["gvfx-api"], lookIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
       { address: server.url, token: "t" },
       { now: () => now, log: () => undefined },
@@ -47,7 +47,7 @@ test("after each of five node losses in an hour, a replica moves without backoff
   const nomad = new NomadServiceJob();
   const server = await double(nomad.answer);
   let now = 0;
-  const spread = new program.Spread(
+  const spread = new Spread(
     { ids: ["gvfx-api"], lookIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
     { address: server.url, token: "t" },
     { now: () => now, log: () => undefined },

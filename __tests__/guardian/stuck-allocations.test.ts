@@ -1,6 +1,6 @@
 /** The events are those of Nomad 2.0.5 after a node's first and second crash. Nomad's API is a double. */
+import { StuckAllocations } from "../../runtime/guardian/stuck-allocations";
 import { double, NomadServiceJob } from "./doubles";
-import { program } from "./program";
 
 const AFTER_FIRST_CRASH = ["Received", "Task Setup", "Started", "Failed Restoring Task", "Reconnected", "Started"];
 const AFTER_SECOND_CRASH = [...AFTER_FIRST_CRASH, "Received"];
@@ -18,7 +18,7 @@ test.each([
   Object.assign(nomad.allocations[0], { ClientStatus, DesiredStatus: "run", TaskStates });
   const server = await double(nomad.answer);
   let now = 0;
-  const stuck = new program.StuckAllocations(
+  const stuck = new StuckAllocations(
     { ids: ["gvfx-api"], lookIntervalMs: 10_000, namespace: "gvfx" },
     { address: server.url, token: "t" },
     { now: () => now, log: () => undefined },

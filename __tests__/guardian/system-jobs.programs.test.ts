@@ -2,9 +2,10 @@
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { JOB_KEYS, SYSTEM_JOBS } from "../../contracts/services";
+import { metricsText } from "../../runtime/guardian/metrics";
+import { SystemJobs } from "../../runtime/guardian/system-jobs";
 import { environment, pinned } from "../jobs/worked-example";
 import { double, NomadSystemJob, type Double } from "./doubles";
-import { program } from "./program";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -30,7 +31,7 @@ describe("the watch over system jobs", () => {
   let server: Double;
   let said: { severity: string; summary: string; facts: Record<string, string | number> }[];
   let log: string[];
-  let watch: InstanceType<typeof program.SystemJobs>;
+  let watch: SystemJobs;
 
   beforeEach(async () => {
     now = 0;
@@ -38,7 +39,7 @@ describe("the watch over system jobs", () => {
     server = await double(nomad.answer);
     said = [];
     log = [];
-    watch = new program.SystemJobs(
+    watch = new SystemJobs(
       SETTINGS,
       { address: server.url, token: "nomad-token" },
       { now: () => now, log: (level, message) => log.push(`${level} ${message}`) },
@@ -71,7 +72,7 @@ describe("the watch over system jobs", () => {
 
   test("a client that is not one of the app nodes needs no allocation", async () => {
     const runtime = { now: () => now, log: () => undefined };
-    watch = new program.SystemJobs(
+    watch = new SystemJobs(
       { ...SETTINGS, nodes: ["server-2"] },
       { address: server.url, token: "nomad-token" },
       runtime,
@@ -244,11 +245,11 @@ describe("the watch over system jobs", () => {
       versions: {},
       procedures: [],
     };
-    expect(program.metricsText({ ...none, systemJobs: watch.reading() })).not.toContain("failed_allocations{");
+    expect(metricsText({ ...none, systemJobs: watch.reading() })).not.toContain("failed_allocations{");
     nomad.refuses = {};
     await during(10 * SECOND);
     expect(seconds()).toEqual([60]);
-    expect(program.metricsText({ ...none, systemJobs: watch.reading() })).toContain(
+    expect(metricsText({ ...none, systemJobs: watch.reading() })).toContain(
       '# TYPE gvfx_guardian_evaluations_total counter\ngvfx_guardian_evaluations_total{job="gvfx-gateway"} 1\n',
     );
   });

@@ -1,7 +1,6 @@
+import { judge, overall, type Sample, type Trigger } from "../../runtime/guardian/verdict";
 import { environment } from "../jobs/worked-example";
-import { program, type Sample, type Trigger } from "./program";
 
-const { judge, overall } = program;
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const TRIGGER: Trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 20, missingData: "inconclusive" };
 

@@ -5,10 +5,8 @@ import { programText } from "../../constructs/jobs/program";
 
 test("planted: a delimiter of Nomad's templates in a program is refused", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-program-"));
-  writeFileSync(join(folder, "nested.mjs"), "export const nested = {{}};\n");
-  const file = relative("runtime", join(folder, "nested.mjs"));
-  expect(() => programText(file)).toThrow(
-    /nested\.mjs contains two opening braces in a row: .*put a space between them/,
-  );
+  writeFileSync(join(folder, "nested.sh"), "echo {{}}\n");
+  const file = relative("runtime", join(folder, "nested.sh"));
+  expect(() => programText(file)).toThrow(/nested\.sh contains two opening braces in a row.*Fix: /);
   rmSync(folder, { recursive: true });
 });

@@ -14,7 +14,7 @@ import { lab } from "../../environments/lab";
 import { production } from "../../environments/example";
 import type { Environment, EnvironmentInput } from "../../environments/schema";
 import { singletonFindings } from "../../environments/singleton/inequalities";
-import { program } from "../lease/runtime/program";
+import { findSettingsErrors } from "../../runtime/worker-lease/settings-checks";
 import { environment, pinned, staging } from "./worked-example";
 
 const [group] = renderJob(workerJob(environment, pinned)).TaskGroups;
@@ -81,7 +81,7 @@ const rendered = (env: Environment): unknown =>
 test("the lease program takes them", () => {
   expect(JSON.stringify(rendered(environment))).not.toContain("{{");
   for (const env of [environment, staging, loadEnvironment("lab")])
-    expect([env.name, program.checked(rendered(env))]).toEqual([env.name, []]);
+    expect([env.name, findSettingsErrors(rendered(env))]).toEqual([env.name, []]);
 });
 
 test("property: the lease program takes all times that an environment may have", () => {
@@ -122,7 +122,7 @@ test("property: the lease program takes all times that an environment may have",
         };
         if (singletonFindings(env).length > 0) return;
         taken += 1;
-        expect(program.checked(rendered(env))).toEqual([]);
+        expect(findSettingsErrors(rendered(env))).toEqual([]);
       },
     ),
     { numRuns: 2_000, seed: 5 },

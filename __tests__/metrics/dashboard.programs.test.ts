@@ -1,9 +1,8 @@
 /** The dashboard and its screenshot in Chromium, against a double of Prometheus. */
-import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname } from "node:path";
-import { screenSources } from "../../constructs/metrics/job";
+import { dashboardFiles } from "../../constructs/metrics/dashboard-files";
 import { screen } from "../../constructs/metrics/screen";
 import { captureDashboard } from "../../scripts/build/screenshot/capture";
 import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
@@ -35,8 +34,8 @@ function respond({ pathname, searchParams }: URL): object {
 const server = createServer((request, response) => {
   const url = new URL(request.url!, "http://localhost");
   const name = url.pathname.replace("/user/", "") || "index.html";
-  const file = screenSources()[name];
-  if (file) response.setHeader("content-type", TYPES[extname(name)] ?? "text/javascript").end(readFileSync(file));
+  const file = dashboardFiles()[name];
+  if (file) response.setHeader("content-type", TYPES[extname(name)] ?? "text/javascript").end(file);
   else if (name === "screen.json") response.end(JSON.stringify(definition));
   else if (mode === "failing") request.socket.destroy();
   else response.end(JSON.stringify({ status: "success", data: respond(url) }));

@@ -1,8 +1,8 @@
 /** The dashboard's logic: current state, time axis and events. */
 import { screen, type Mark } from "../../constructs/metrics/screen";
-import { formatDuration, formatTicks, formatTime } from "../../runtime/screen/format.mjs";
-import { judgeState, type Sample } from "../../runtime/screen/state.mjs";
-import { findEvents, fitWindow, type Series } from "../../runtime/screen/timeline.mjs";
+import { formatDuration, formatTicks, formatTime } from "../../runtime/dashboard/format";
+import { judgeState, type Sample } from "../../runtime/dashboard/state";
+import { findEvents, fitWindow, type Series } from "../../runtime/dashboard/timeline";
 import { environment } from "../jobs/worked-example";
 
 const { state } = screen(environment);

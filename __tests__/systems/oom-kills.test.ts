@@ -1,8 +1,8 @@
 /** Out-of-memory kills, wherever a failure is explained. Nomad's API is a double, with events as its task runner writes them. */
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { JOB_KEYS } from "../../contracts/services";
-import { reasonOf } from "../../runtime/guardian/allocations.mjs";
-import { findMemoryField, findOomKills } from "../../runtime/guardian/oom-kills.mjs";
+import { reasonOf } from "../../runtime/guardian/allocations";
+import { findMemoryField, findOomKills } from "../../runtime/guardian/oom-kills";
 import { whyCommand } from "../../scripts/deploy/why/command";
 import { listEvents } from "../../scripts/health/history/events";
 import { NomadApi } from "../../scripts/systems/nomad/api";

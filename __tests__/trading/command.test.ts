@@ -1,7 +1,7 @@
 /** `gvfx trading` with its real clients. Consul, the gateways and the APIs are doubles; the lifecycle test has a real cluster. */
 import { Command } from "commander";
 import { Duration } from "../../contracts/units";
-import { BREAKER_REASON, formatRecord } from "../../runtime/guardian/halt-record.mjs";
+import { BREAKER_REASON, formatRecord } from "../../runtime/guardian/halt-record";
 import { tradingAccess } from "../../scripts/trading/access";
 import { tradingCommand } from "../../scripts/trading/command";
 import { parsed } from "../command/parsed";

@@ -1,5 +1,5 @@
 /** The kill switch's SQL on a real Postgres, with the columns of the app's tables that it uses. */
-import { BREAKER_REASON } from "../../runtime/guardian/halt-record.mjs";
+import { BREAKER_REASON } from "../../runtime/guardian/halt-record";
 import { NoConfiguration, sqlKillSwitch, type KillSwitchAction } from "../../scripts/systems/app/kill-switch";
 import { run } from "../../scripts/systems/run";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/postgres-server";

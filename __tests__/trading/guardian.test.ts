@@ -1,8 +1,8 @@
 /** The guardian's part in a halt, against doubles of Consul, the gateway and the API. */
-import { BREAKER_REASON, formatRecord, type HaltRecord } from "../../runtime/guardian/halt-record.mjs";
-import { metricsText } from "../../runtime/guardian/metrics.mjs";
-import { Switches } from "../../runtime/guardian/rollback.mjs";
-import { TradingHalt } from "../../runtime/guardian/trading-halt.mjs";
+import { BREAKER_REASON, formatRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
+import { metricsText } from "../../runtime/guardian/metrics";
+import { Switches } from "../../runtime/guardian/rollback";
+import { TradingHalt } from "../../runtime/guardian/trading-halt";
 import { KEYS } from "../guardian/doubles";
 import { API_TOKEN, PlatformDouble } from "./platform-double";
 

@@ -2,7 +2,7 @@
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { TRADING_STATE_PATH } from "../../contracts/trading";
 import type { Environment } from "../../environments/schema";
-import { parseRecord } from "../../runtime/guardian/halt-record.mjs";
+import { parseRecord } from "../../runtime/guardian/halt-record";
 import type { Connection } from "../../scripts/systems/connection";
 import { ConsulKv, double, KEYS, type Answer, type Double, type Request } from "../guardian/doubles";
 import { environment } from "../jobs/worked-example";

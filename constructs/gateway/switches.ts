@@ -4,7 +4,7 @@
  */
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { RESUMED_PREFIX } from "../../runtime/guardian/halt-record.mjs";
+import { RESUMED_PREFIX } from "../../runtime/guardian/halt-record";
 import { loadShellScript } from "../shell-script";
 import { ADMIN_SOCKET_PORT, CONFIG_FILE, SWITCHES_MAP } from "./haproxy";
 

@@ -14,7 +14,7 @@ import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
-import type { MirrorSettings } from "../../runtime/backup/mirror-settings.mjs";
+import type { MirrorSettings } from "../../runtime/backup/mirror-settings";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";

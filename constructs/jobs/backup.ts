@@ -12,7 +12,7 @@ import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
 import { nodeWithoutData, type Environment } from "../../environments/schema";
-import type { Permission } from "../../runtime/backup/run.mjs";
+import type { Permission } from "../../runtime/backup/run";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";

@@ -6,9 +6,9 @@ import type { KvPaths } from "../../contracts/kv";
 import { JOBS, jobsOf, SYSTEM_JOBS, type JobName } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import type { AlertSettings } from "../../runtime/guardian/alerts.mjs";
-import type { StreamSettings } from "../../runtime/guardian/backup-stream.mjs";
-import type { OutageSettings } from "../../runtime/guardian/observer.mjs";
+import type { AlertSettings } from "../../runtime/guardian/alerts";
+import type { StreamSettings } from "../../runtime/guardian/backup-stream";
+import type { OutageSettings } from "../../runtime/guardian/observer";
 import { outageSettings } from "./guardian-outages";
 
 interface Trigger {

@@ -1,35 +1,29 @@
-/** Programs of runtime/, as a job's templates take them to a node. */
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+/** Returns the programs in runtime/ as the text of a job's templates. */
 import { SOURCES } from "../../environments/place";
+import { loadShellScript } from "../shell-script";
 import { BUNDLES, loadBundle, type BundleName } from "./runtime-bundle.cjs";
 
-const RUNTIME = join(SOURCES, "runtime");
+/** Checked for staleness once per process, because jobs and guardrails read a bundle repeatedly. */
+const bundleTexts = new Map<BundleName, string>();
 
-const bundles = new Map<BundleName, ReturnType<typeof loadBundle>>();
-
-/** The bundle that a file below runtime/ names, if any. Validated once per process: jobs and guardrails read it repeatedly. */
-function findBundle(file: string): ReturnType<typeof loadBundle> | undefined {
-  const name = (Object.keys(BUNDLES) as BundleName[]).find((name) => file === `${name}.mjs`);
-  if (!name) return undefined;
-  if (!bundles.has(name)) bundles.set(name, loadBundle(SOURCES, name));
-  return bundles.get(name);
+function readBundle(output: string): string {
+  const name = (Object.keys(BUNDLES) as BundleName[]).find((name) => BUNDLES[name].output === output);
+  if (!name) throw new Error(`runtime/${output} is not a bundle. Fix: add it to constructs/jobs/runtime-bundle.cjs`);
+  if (!bundleTexts.has(name)) bundleTexts.set(name, loadBundle(SOURCES, name).text);
+  return bundleTexts.get(name)!;
 }
 
-/** @param file below runtime/, "worker-lease.mjs" */
+/** Returns a bundle, or a shell script without its comments. @param file relative to runtime/, such as "backup.mjs" */
 export function programText(file: string): string {
-  const text = findBundle(file)?.text ?? readFileSync(join(RUNTIME, file), "utf8");
+  const text = file.endsWith(".sh") ? loadShellScript(`runtime/${file}`) : readBundle(file);
   if (text.includes("{{"))
     throw new Error(
-      `runtime/${file} contains two opening braces in a row: Nomad would parse them as a template delimiter; put a space between them`,
+      `runtime/${file} contains two opening braces in a row, which Nomad would parse as a template delimiter. Fix: split that expression`,
     );
   return text;
 }
 
-/** A program of several modules, by their names. @param folder below runtime/ */
+/** Returns a program's files by name. Each program is one file. @param folder relative to runtime/ */
 export function programModules(folder: string): Readonly<Record<string, string>> {
-  const names = readdirSync(join(RUNTIME, folder))
-    .filter((name) => name.endsWith(".mjs"))
-    .sort();
-  return Object.fromEntries(names.map((name) => [name, programText(join(folder, name))]));
+  return { [`${folder}.mjs`]: programText(`${folder}.mjs`) };
 }

@@ -1,14 +1,18 @@
 "use strict";
-// Bundles runtime/<program>/ into runtime/<program>.mjs on demand. CommonJS, so that plain Node scripts can use it too.
+// Builds and caches the bundles of runtime/. CommonJS, so that plain Node scripts can use it too.
 const { createHash, randomUUID } = require("node:crypto");
 const { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require("node:fs");
-const { dirname, join, relative } = require("node:path");
-const { compiled } = require("../../environments/compile.cjs");
+const { dirname, extname, join, relative } = require("node:path");
+const { compileRuntimeSource } = require("./runtime-compile.cjs");
 
-/** `version` is the global through which a program reads the hash of its modules. */
+/** Each bundle's entry point and output file, relative to runtime/. */
 const BUNDLES = {
-  "worker-lease": { entry: "start.mjs", version: "WORKER_LEASE_VERSION" },
-  backup: { entry: "main.mjs", version: "BACKUP_VERSION" },
+  "worker-lease": { entry: "worker-lease/start.ts", output: "worker-lease.mjs" },
+  backup: { entry: "backup/main.ts", output: "backup.mjs" },
+  guardian: { entry: "guardian/main.ts", output: "guardian.mjs" },
+  dashboard: { entry: "dashboard/main.ts", output: "dashboard.mjs" },
+  "dashboard-style": { entry: "dashboard/style.css", output: "dashboard.css" },
+  "dashboard-page": { entry: "dashboard/index.html", output: "dashboard.html" },
 };
 
 /** @typedef {keyof typeof BUNDLES} BundleName */
@@ -20,9 +24,10 @@ const BUNDLES = {
  * @returns {{ text: string, file?: string }} no `file` if the sources are read-only
  */
 function loadBundle(root, name) {
-  const file = join(root, "runtime", `${name}.mjs`);
+  const entry = `runtime/${BUNDLES[name].entry}`;
+  const file = join(root, "runtime", BUNDLES[name].output);
   const recordFile = join(root, "dist", "runtime", `${name}.json`);
-  const sources = hashModules(join(root, "runtime", name));
+  const sources = hashSources(join(root, dirname(entry)), extname(entry));
   // Covers inputs and output together, so a record never validates the bundle of a concurrent run on other sources.
   const checksum = (/** @type {string | Buffer} */ text, /** @type {string[]} */ dependencies) => {
     const hash = createHash("sha256").update(sources).update(text);
@@ -36,7 +41,7 @@ function loadBundle(root, name) {
   } catch {
     // A missing or damaged file is a cache miss.
   }
-  const { text, dependencies } = build(root, name, sources);
+  const { text, dependencies } = build(root, entry);
   if (!tryWrite(file, text)) return { text };
   tryWrite(recordFile, JSON.stringify({ dependencies, checksum: checksum(text, dependencies) }));
   return { text, file };
@@ -51,46 +56,36 @@ function bundleFile(root, name) {
   const { file } = loadBundle(root, name);
   if (file) return file;
   throw new Error(
-    `cannot write runtime/${name}.mjs\nThe bundle is missing or stale.\nFix: make ${join(root, "runtime")} writable`,
+    `cannot write runtime/${BUNDLES[name].output}\nThe bundle is missing or stale.\nFix: make ${join(root, "runtime")} writable`,
   );
 }
 
-/** @param {string} folder */
-function hashModules(folder) {
+/**
+ * @param {string} folder
+ * @param {string} extension of the files to hash
+ */
+function hashSources(folder, extension) {
   const hash = createHash("sha256");
   for (const name of readdirSync(folder).sort())
-    if (name.endsWith(".mjs")) hash.update(`${name}\0${readFileSync(`${folder}/${name}`, "utf8")}\0`);
+    if (name.endsWith(extension)) hash.update(`${name}\0${readFileSync(`${folder}/${name}`, "utf8")}\0`);
   return hash.digest("hex");
 }
 
 /**
  * @param {string} root
- * @param {BundleName} name
- * @param {string} sources hash of the program's modules
- * @returns {{ text: string, dependencies: string[] }} `dependencies`: the other files that determine the text
+ * @param {string} entry relative to `root`
+ * @returns {{ text: string, dependencies: string[] }} `dependencies`: the files that determine the text, other than
+ * those in the entry point's folder
  */
-function build(root, name, sources) {
-  const { entry, version } = BUNDLES[name];
-  const folder = `runtime/${name}`;
-  const { outputFiles, metafile } = compiled({
-    entryPoints: [join(root, folder, entry)],
-    absWorkingDir: root,
-    format: "esm",
-    charset: "utf8",
-    legalComments: "eof",
-    // A different text restarts the job, so it must not depend on where or how the platform is installed.
-    preserveSymlinks: true,
-    tsconfigRaw: {},
-    define: { [version]: JSON.stringify(sources.slice(0, 12)) },
-    banner: { js: `// Generated from ${folder}. Do not edit.` },
-  });
+function build(root, entry) {
+  const { text, inputs } = compileRuntimeSource(root, entry);
   return {
-    // esbuild names each module in a comment, and an installed package has its libraries beside it.
-    text: outputFiles[0].text.replace(/^\/\/ (\.\.\/)+(node_modules\/)?/gm, "// node_modules/"),
+    text,
     dependencies: [
-      ...Object.keys(metafile.inputs).filter((path) => dirname(path) !== folder || !path.endsWith(".mjs")),
+      ...inputs.filter((path) => dirname(path) !== dirname(entry) || extname(path) !== extname(entry)),
       relative(root, require.resolve("esbuild/package.json")),
       "constructs/jobs/runtime-bundle.cjs",
+      "constructs/jobs/runtime-compile.cjs",
       "environments/compile.cjs",
     ],
   };

@@ -1,10 +1,7 @@
 /** The metrics job: Prometheus with a month of history, the dashboard that it serves, and a Postgres exporter. */
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, port, Size } from "../../contracts/units";
-import { SOURCES } from "../../environments/place";
 import type { Environment } from "../../environments/schema";
 import {
   CHECK_INTERVAL,
@@ -22,6 +19,7 @@ import { statefulDeadline } from "../jobs/stateful";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
+import { dashboardFiles } from "./dashboard-files";
 import { exporterQueries } from "./measures";
 import { prometheusConfig } from "./prometheus";
 import { ruleFile } from "./rules";
@@ -88,7 +86,7 @@ function prometheus(env: Environment, lock: ImageLock): TaskSpec {
   const files = {
     "rules.json": stableJson(ruleFile(env), 2),
     "screen/screen.json": stableJson(screen(env)),
-    ...screenFiles(),
+    ...Object.fromEntries(Object.entries(dashboardFiles()).map(([name, text]) => [`screen/${name}`, text.trim()])),
   };
   return {
     ...COMMON,
@@ -149,25 +147,4 @@ function exporter(env: Environment, lock: ImageLock): TaskSpec {
  */
 function asItIs(name: string, text: string): TemplateSpec {
   return { data: `${text.replaceAll("{{", '{{ "{{" }}')}\n`, destination: `local/${name}` };
-}
-
-/** Returns the source paths of the dashboard's files and its chart library, keyed by their file names on the node. */
-export function screenSources(): Readonly<Record<string, string>> {
-  const own = join(SOURCES, "runtime/screen");
-  const library = join(require.resolve("uplot"), "..");
-  return Object.fromEntries([
-    ...readdirSync(own)
-      .filter((name) => name !== "tsconfig.json")
-      .sort()
-      .map((name) => [name, join(own, name)]),
-    ...["uPlot.iife.min.js", "uPlot.min.css"].map((name) => [name, join(library, name)]),
-    // uPlot's license requires its text to be included with every copy.
-    ["LICENSE.uPlot", join(library, "../LICENSE")],
-  ]);
-}
-
-function screenFiles(): Readonly<Record<string, string>> {
-  return Object.fromEntries(
-    Object.entries(screenSources()).map(([name, path]) => [`screen/${name}`, readFileSync(path, "utf8").trim()]),
-  );
 }

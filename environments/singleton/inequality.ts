@@ -35,7 +35,7 @@ export interface Inequality {
 export type InequalityRow = Omit<Inequality, "kind">;
 
 /** Source file of the program that holds the lease, cited as the `source` of inequalities. */
-export const LEASE_PROGRAM = "runtime/worker-lease/protocol.mjs";
+export const LEASE_PROGRAM = "runtime/worker-lease/protocol.ts";
 
 /** Returns the longest time from a session's last renewal until Consul invalidates it. */
 export function sessionExpiry({ lease }: SingletonTimes): Duration {

@@ -5,7 +5,7 @@
 import { kvPaths } from "../../contracts/kv";
 import { serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { formatRecord, parseRecord, type HaltRecord } from "../../runtime/guardian/halt-record.mjs";
+import { formatRecord, parseRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
 import { hedge } from "../command/hedge";
 import type { Connection } from "../systems/connection";
 import { AccessDenied, ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";

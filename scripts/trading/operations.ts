@@ -1,7 +1,7 @@
 /** Halts, resumes and reads trading. Each returns what it observed afterwards, and is safe to repeat. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../contracts/units";
-import { findHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record.mjs";
+import { findHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
 import { UserError } from "../command/errors";
 import { pollUntil } from "../command/poll";
 import type { Gateway, TradingAccess } from "./access";

@@ -2,7 +2,7 @@
  * Types for the observed state of a trading halt's two layers, and pure functions that derive verdicts and exit codes
  * from it.
  */
-import type { Halt } from "../../runtime/guardian/halt-record.mjs";
+import type { Halt } from "../../runtime/guardian/halt-record";
 import { EXIT } from "../command/exit-codes";
 
 /** Exit code: a halt is only partly in effect. */

@@ -1,5 +1,5 @@
 /** Formats the state of a halt. */
-import { parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record.mjs";
+import { parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
 import { formatTable, pluralize } from "../command/format";
 import {
   hasOrdersInFlight,

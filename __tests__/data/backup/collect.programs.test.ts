@@ -4,7 +4,10 @@ import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "../../properties";
 import { BACKUP_PATHS, inventoryLineSchema, parseBackupManifest, RUN_FOLDER } from "../../../contracts/backup";
-import { dumped, program, runStep, SECRETS, settingsAt, type Settings, type Version } from "./program";
+import { unsafeKey, wanted } from "../../../runtime/backup/objects";
+import type { Settings } from "../../../runtime/backup/run";
+import { parsePage, type Version } from "../../../runtime/backup/s3";
+import { dumped, runStep, SECRETS, settingsAt } from "./program";
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
 
@@ -273,7 +276,7 @@ test("property: an object that existed at any moment since the dump began is in 
     fc.property(history, fc.integer({ min: 0, max: 900 }), (versions, began) => {
       const oldestFirst = [...versions].reverse();
       const aliveWhenItBegan = oldestFirst.filter(({ modified }) => modified < began).at(-1)?.marker === false;
-      const chosen = program.wanted(versions, began);
+      const chosen = wanted(versions, began);
       const current = versions[0];
       if (!current.marker) expect(chosen).toEqual({ version: current, deleted: false });
       else if (aliveWhenItBegan) expect(chosen).toMatchObject({ deleted: true, version: { marker: false } });
@@ -283,15 +286,13 @@ test("property: an object that existed at any moment since the dump began is in 
 });
 
 test.each(["", "a//b", "/a", "a/", ".", "a/../b", `a/${"x".repeat(256)}`, "a\0b"])("%j is no file's path", (key) =>
-  expect(program.unsafeKey(key)).toBeDefined(),
+  expect(unsafeKey(key)).toBeDefined(),
 );
-test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is", (key) =>
-  expect(program.unsafeKey(key)).toBeUndefined(),
-);
+test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is", (key) => expect(unsafeKey(key)).toBeUndefined());
 
 test("a key is read as the store says that it wrote it", () => {
   const page = (encoding: string, key: string) =>
-    program.parsePage(
+    parsePage(
       `<ListVersionsResult>${encoding}<IsTruncated>false</IsTruncated><Version><Key>${key}</Key><LastModified>2026-01-01T00:00:00Z</LastModified><Size>1</Size><VersionId>1</VersionId><IsLatest>true</IsLatest></Version></ListVersionsResult>`,
     ).versions[0].key;
   expect(page("<EncodingType>url</EncodingType>", "a+b%2B%C3%BC/c")).toBe("a b+ü/c");
@@ -299,8 +300,8 @@ test("a key is read as the store says that it wrote it", () => {
 });
 
 test("an answer that is no list is refused", () => {
-  expect(() => program.parsePage("<html>proxy</html>")).toThrow("invalid version listing");
-  expect(() => program.parsePage("<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>")).toThrow(
+  expect(() => parsePage("<html>proxy</html>")).toThrow("invalid version listing");
+  expect(() => parsePage("<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>")).toThrow(
     "without a continuation marker",
   );
 });

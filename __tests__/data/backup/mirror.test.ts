@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { STREAM_FILES } from "../../../contracts/backup-stream";
-import { Batcher, LARGEST_BATCH, SHORTEST_QUEUE } from "../../../runtime/backup/mirror-events.mjs";
-import { MirrorFolder } from "../../../runtime/backup/mirror-folder.mjs";
+import { Batcher, LARGEST_BATCH, SHORTEST_QUEUE } from "../../../runtime/backup/mirror-events";
+import { MirrorFolder } from "../../../runtime/backup/mirror-folder";
 
 /** The data node's clock when the mirror's is at 0. */
 const EPOCH = Date.parse("2026-01-01T00:00:00Z");

@@ -2,45 +2,11 @@
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { buildSync } from "esbuild";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
+import type { Settings } from "../../../runtime/backup/run";
 import type { RunFolder } from "./run-folder";
 
-export interface Version {
-  key: string;
-  versionId: string;
-  latest: boolean;
-  marker: boolean;
-  modified: number;
-  size: number;
-}
-
-interface Program {
-  parsePage(xml: string): { versions: Version[]; next: { key: string; versionId: string } | undefined };
-  wanted(versions: readonly Version[], deletedAfter: number): { version: Version; deleted: boolean } | undefined;
-  unsafeKey(key: string): string | undefined;
-}
-
 const ROOT = join(__dirname, "..", "..", "..");
-
-function load(): Program {
-  const built = buildSync({
-    stdin: {
-      contents: ["s3", "objects"].map((name) => `export * from "./${name}.mjs";`).join("\n"),
-      resolveDir: join(ROOT, "runtime/backup"),
-    },
-    bundle: true,
-    platform: "node",
-    format: "cjs",
-    target: "node20",
-    write: false,
-  });
-  const exported = { exports: {} };
-  new Function("module", "exports", "require", built.outputFiles[0].text)(exported, exported.exports, require);
-  return exported.exports as Program;
-}
-
-export const program = load();
 
 export const SECRETS = {
   BACKUP_STORE_KEY_ID: "BACKUPKEY",
@@ -50,25 +16,6 @@ export const SECRETS = {
   NOMAD_TOKEN: "nomad-secret",
   VAULT_TOKEN: "vault-secret",
 } as const;
-
-export interface Settings {
-  environment: string;
-  namespace: string;
-  buckets: string[];
-  objectstore: string;
-  deletedMarginMs: number;
-  stepMs: number;
-  clusterSnapshots: {
-    consul: { permitted: boolean; reason?: string };
-    vault?: { permitted: boolean; reason?: string; address?: string };
-  };
-  reserveBytes: number;
-  dataNode: string;
-  backupNode: string;
-  copies: boolean;
-  statusVariable: string;
-  alerts: { destination: string; deadManUrl?: string };
-}
 
 /** Settings of a job whose services all are at one address. */
 export function settingsAt(url: string, changes: Partial<Settings> = {}): Settings {

@@ -2,7 +2,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
-import { dumped, runStep, SECRETS, settingsAt, type Settings } from "./program";
+import type { Settings } from "../../../runtime/backup/run";
+import { dumped, runStep, SECRETS, settingsAt } from "./program";
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
 

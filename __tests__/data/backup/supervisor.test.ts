@@ -13,7 +13,7 @@ import {
   STREAM_STATUS_VARIABLE,
   type StreamStatus,
 } from "../../../contracts/backup-stream";
-import { Supervisor } from "../../../runtime/backup/supervisor.mjs";
+import { Supervisor } from "../../../runtime/backup/supervisor";
 
 const START = Date.parse("2026-01-01T00:00:00Z");
 const job = (ID: string, Status = "running", ParentID = "") => ({ ID, ParentID, Status, Stop: false });

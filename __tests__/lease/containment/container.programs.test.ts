@@ -2,93 +2,93 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { careless, detached, forking, stubborn } from "./families";
+import { zombieLeavingScript, detachingFamily, forkingFamily, signalIgnoringScript } from "./process-trees";
 import {
   AS_NOBODY,
   DEAD_WITHIN_MS,
   describeEachRuntime,
   describeOnLinux,
-  Folder,
+  TemporaryFolder,
   INIT,
-  MODULES,
-  NAMESPACE,
+  IN_NEW_NAMESPACE,
   Wrapper,
   type WrapperOptions,
 } from "./programs";
 
-const folder = new Folder();
+const folder = new TemporaryFolder();
+const REAL_BUNDLE = folder.bundle();
 const wrappers: Wrapper[] = [];
-function wrapper(options: Omit<WrapperOptions, "kind">): Wrapper {
-  const made = new Wrapper({ ...options, kind: "container" });
+function wrapper(options: Omit<WrapperOptions, "kind" | "bundle"> & { bundle?: string }): Wrapper {
+  const made = new Wrapper({ bundle: REAL_BUNDLE, ...options, kind: "container" });
   wrappers.push(made);
   return made;
 }
 afterEach(() => wrappers.splice(0).forEach((w) => w.end()));
 afterAll(() => folder.remove());
 
-const PLACES = [
-  { place: "as PID 1", under: NAMESPACE },
-  ...(INIT ? [{ place: "under an init", under: [...NAMESPACE, INIT, "--"] }] : []),
+const CONTAINER_LAYOUTS = [
+  { place: "as PID 1", under: IN_NEW_NAMESPACE },
+  ...(INIT ? [{ place: "under an init", under: [...IN_NEW_NAMESPACE, INIT, "--"] }] : []),
 ];
 
 describeOnLinux("containment of a container", "root", () => {
   if (!INIT) test.skip("under an init (skipped: neither tini nor docker-init is here)", () => undefined);
 
   describeEachRuntime((runtime) => {
-    describe.each(PLACES)("$place", ({ under }) => {
+    describe.each(CONTAINER_LAYOUTS)("$place", ({ under }) => {
       test.each([
-        ["detached", detached],
-        ["forking", forking],
+        ["detached", detachingFamily],
+        ["forking", forkingFamily],
       ] as const)("killAll ends %s children, and says so when they are dead", async (_, family) => {
         const { command, count } = family(folder);
-        const w = wrapper({ runtime, under, command: [command] }).tell("start");
-        await w.has(count);
-        const { dead } = await w.tell("kill").hears("dead");
-        expect(w.alive()).toEqual([]);
+        const w = wrapper({ runtime, under, command: [command] }).send("start");
+        await w.waitForProcesses(count);
+        const { dead } = await w.send("kill").waitForMessage("dead");
+        expect(w.livePids()).toEqual([]);
         expect(dead).toBeLessThan(DEAD_WITHIN_MS);
-        expect(await w.hears("exited")).toMatchObject({ exited: 137 });
+        expect(await w.waitForMessage("exited")).toMatchObject({ exited: 137 });
       });
 
       test.each([
-        ["detached", detached],
-        ["forking", forking],
+        ["detached", detachingFamily],
+        ["forking", forkingFamily],
       ] as const)("killed itself, it takes %s children with it", async (_, family) => {
         const { command, count } = family(folder);
-        const w = wrapper({ runtime, under, command: [command] }).tell("start");
-        await w.has(count);
-        const { ms, left } = await w.killed(DEAD_WITHIN_MS);
+        const w = wrapper({ runtime, under, command: [command] }).send("start");
+        await w.waitForProcesses(count);
+        const { ms, left } = await w.killAndMeasure(DEAD_WITHIN_MS);
         expect(left).toEqual([]);
         expect(ms).toBeLessThan(DEAD_WITHIN_MS);
       });
 
       test("zombies count as dead", async () => {
-        const w = wrapper({ runtime, under, command: [careless(folder)] }).tell("start");
-        await w.has(6);
-        await w.tell("kill").hears("dead");
+        const w = wrapper({ runtime, under, command: [zombieLeavingScript(folder)] }).send("start");
+        await w.waitForProcesses(6);
+        await w.send("kill").waitForMessage("dead");
         const zombies = spawnSync("ps", ["-o", "stat=", "--ppid", String(w.pid())], { encoding: "utf8" }).stdout;
         // Neither runtime reaps what it adopted, so there is something to take for alive.
-        if (under === NAMESPACE) expect(zombies).toContain("Z");
-        expect(w.alive()).toEqual([]);
+        if (under === IN_NEW_NAMESPACE) expect(zombies).toContain("Z");
+        expect(w.livePids()).toEqual([]);
       });
 
       test("signals reach the command, and its end is passed on", async () => {
         const heeds = folder.script("heeds", "trap 'exit 3' TERM\nsleep 1000 & wait");
-        const w = wrapper({ runtime, under, command: [heeds] }).tell("start");
-        await w.has(2);
-        expect(await w.tell("SIGTERM").hears("exited")).toMatchObject({ exited: 3 });
-        const killed = wrapper({ runtime, under, command: ["sh", "-c", "kill -USR1 $$"] }).tell("start");
-        expect(await killed.hears("exited")).toMatchObject({ exited: 138 });
+        const w = wrapper({ runtime, under, command: [heeds] }).send("start");
+        await w.waitForProcesses(2);
+        expect(await w.send("SIGTERM").waitForMessage("exited")).toMatchObject({ exited: 3 });
+        const killed = wrapper({ runtime, under, command: ["sh", "-c", "kill -USR1 $$"] }).send("start");
+        expect(await killed.waitForMessage("exited")).toMatchObject({ exited: 138 });
       });
 
       test("starts again after everything is dead", async () => {
-        const w = wrapper({ runtime, under, command: [stubborn(folder)] }).tell("start");
-        await w.has(1);
-        await w.tell("kill").hears("dead");
-        w.tell("start");
-        await w.has(1);
-        w.said.length = 0;
-        await w.tell("kill").hears("dead");
-        expect(w.alive()).toEqual([]);
+        const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
+        await w.waitForProcesses(1);
+        await w.send("kill").waitForMessage("dead");
+        w.send("start");
+        await w.waitForProcesses(1);
+        w.messages.length = 0;
+        await w.send("kill").waitForMessage("dead");
+        expect(w.livePids()).toEqual([]);
       });
     });
   });
@@ -96,61 +96,66 @@ describeOnLinux("containment of a container", "root", () => {
   const runtime = process.execPath;
 
   test("refuses a command that is not there", async () => {
-    const w = wrapper({ runtime, under: NAMESPACE, command: ["no-such-program"] }).tell("start");
-    expect((await w.hears("refused")).refused).toMatch(
+    const w = wrapper({ runtime, under: IN_NEW_NAMESPACE, command: ["no-such-program"] }).send("start");
+    expect((await w.waitForMessage("refused")).refused).toMatch(
       /^no-such-program cannot be started: no executable file of that name in PATH \(/,
     );
   });
 
   test("refuses the host's namespace", async () => {
-    const w = wrapper({ runtime, command: ["true"] }).tell("start");
-    expect((await w.hears("problem")).problem).toMatch(/host's PID namespace|PID 1 is /);
-    expect((await w.hears("refused")).refused).toMatch(/Nothing is started.*init = true/s);
+    const w = wrapper({ runtime, command: ["true"] }).send("start");
+    expect((await w.waitForMessage("problem")).problem).toMatch(/host's PID namespace|PID 1 is /);
+    expect((await w.waitForMessage("refused")).refused).toMatch(/Nothing is started.*init = true/s);
   });
 
   test("refuses where PID 1 would outlive us", async () => {
-    const w = wrapper({ runtime, under: [...NAMESPACE, "sh", "-c", '"$@"; exit $?', "sh"], command: ["true"] });
-    expect((await w.hears("problem")).problem).toContain(
+    const w = wrapper({ runtime, under: [...IN_NEW_NAMESPACE, "sh", "-c", '"$@"; exit $?', "sh"], command: ["true"] });
+    expect((await w.waitForMessage("problem")).problem).toContain(
       "PID 1 is sh and our parent is PID 1: the worker could outlive this program",
     );
   });
 
   /** Whether a process that was there before is left alone. */
-  async function spares(modules: string): Promise<boolean> {
+  async function sparesExistingProcess(bundle: string): Promise<boolean> {
     const w = wrapper({
       runtime,
-      modules,
-      under: [...NAMESPACE, "sh", "-c", 'GVFX_MARK=$GVFX_MARK_OF_CHILDREN sleep 1000 & exec "$@"', "sh"],
+      bundle,
+      under: [...IN_NEW_NAMESPACE, "sh", "-c", 'GVFX_MARK=$GVFX_MARK_OF_CHILDREN sleep 1000 & exec "$@"', "sh"],
       command: ["sleep", "1000"],
     });
-    await w.has(1);
-    const [stranger] = w.alive();
-    await w.tell("start", "kill").hears("dead");
-    return w.alive().includes(stranger);
+    await w.waitForProcesses(1);
+    const [stranger] = w.livePids();
+    await w.send("start", "kill").waitForMessage("dead");
+    return w.livePids().includes(stranger);
   }
   test("leaves alone who was there before: the namespace is not ours", async () => {
-    expect(await spares(MODULES)).toBe(true);
+    expect(await sparesExistingProcess(REAL_BUNDLE)).toBe(true);
     expect(
-      await spares(folder.planted("containment-container.mjs", ["return strangers.length === 0 ?", "return true ?"])),
+      await sparesExistingProcess(
+        folder.bundleWithDefects("containment-container.ts", [
+          "return foreignProcesses.length === 0 ?",
+          "return true ?",
+        ]),
+      ),
     ).toBe(false);
   });
 
   /** Whether nothing lives once everything is said to be dead. */
-  async function killsAll(modules: string): Promise<boolean> {
-    const { command, count } = detached(folder);
-    const w = wrapper({ runtime, modules, under: NAMESPACE, command: [command] }).tell("start");
-    await w.has(count);
-    await w.tell("kill").hears("dead");
-    return w.alive().length === 0;
+  async function killsAll(bundle: string): Promise<boolean> {
+    const { command, count } = detachingFamily(folder);
+    const w = wrapper({ runtime, bundle, under: IN_NEW_NAMESPACE, command: [command] }).send("start");
+    await w.waitForProcesses(count);
+    await w.send("kill").waitForMessage("dead");
+    return w.livePids().length === 0;
   }
   test("planted: killing the command alone leaves what it detached", async () => {
-    expect(await killsAll(MODULES)).toBe(true);
+    expect(await killsAll(REAL_BUNDLE)).toBe(true);
     expect(
       await killsAll(
-        folder.planted(
-          "containment-container.mjs",
+        folder.bundleWithDefects(
+          "containment-container.ts",
           ['process.kill(-1, "SIGKILL");', 'started.child.kill("SIGKILL");'],
-          ["const left = others();", "const left = others().slice(0, 0);"],
+          ["const left = listOtherProcesses();", "const left = listOtherProcesses().slice(0, 0);"],
         ),
       ),
     ).toBe(false);
@@ -159,16 +164,16 @@ describeOnLinux("containment of a container", "root", () => {
   test("planted: taking zombies for alive never comes to an end", async () => {
     const w = wrapper({
       runtime,
-      modules: folder.planted("containment-processes.mjs", [
+      bundle: folder.bundleWithDefects("containment-processes.ts", [
         '(state !== "Z" && state !== "X") || threads > 1',
         'state !== "X"',
       ]),
-      under: NAMESPACE,
-      command: [careless(folder)],
-    }).tell("start");
-    await w.has(6);
-    expect((await w.tell("kill").hears("message")).message).toMatch(/^killed but still alive after 500 ms: /);
-    expect(w.said.some((said) => "dead" in said)).toBe(false);
+      under: IN_NEW_NAMESPACE,
+      command: [zombieLeavingScript(folder)],
+    }).send("start");
+    await w.waitForProcesses(6);
+    expect((await w.send("kill").waitForMessage("message")).message).toMatch(/^killed but still alive after 500 ms: /);
+    expect(w.messages.some((said) => "dead" in said)).toBe(false);
   });
 
   (INIT ? test : test.skip)("whom it may not kill, it ends by ending the container", async () => {
@@ -177,14 +182,14 @@ describeOnLinux("containment of a container", "root", () => {
     chmodSync(setuid, 0o4755);
     const w = wrapper({
       runtime,
-      under: [...NAMESPACE, INIT as string, "--", ...AS_NOBODY],
+      under: [...IN_NEW_NAMESPACE, INIT as string, "--", ...AS_NOBODY],
       command: [setuid, "--reuid", "0", "--regid", "0", "--clear-groups", "sleep", "1000"],
-    }).tell("start");
-    await w.has(1);
-    expect((await w.tell("kill").hears("message")).message).toMatch(
+    }).send("start");
+    await w.waitForProcesses(1);
+    expect((await w.send("kill").waitForMessage("message")).message).toMatch(
       /belongs to another user .* exiting, so that the kernel/,
     );
     expect(await w.ended).toBe(137);
-    expect(w.alive()).toEqual([]);
+    expect(w.livePids()).toEqual([]);
   });
 });

@@ -1,9 +1,12 @@
 /** Containment by process group, which is macOS's and runs on Linux too. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { TemporaryFolder } from "./programs";
+
+const folder = new TemporaryFolder();
+afterAll(() => folder.remove());
 
 /** Prints its own PID, a child's, and that of a child in a session of its own. */
 const WORKER = `const { spawn } = require("node:child_process");
@@ -11,8 +14,8 @@ const start = (detached) => spawn("sleep", ["60"], { detached, stdio: "ignore" }
 process.on("SIGTERM", () => process.exit(7));
 console.log(process.pid, start(false), start(true));`;
 /** Stands for the lease program: a line on its input says what to do. */
-const HOLDER = `import { containment } from ${JSON.stringify(resolve("runtime/worker-lease/containment.mjs"))};
-const group = containment("process-group", { log() {} });
+const HOLDER = `import { createContainment } from ${JSON.stringify(folder.bundle())};
+const group = createContainment("process-group", { log() {} });
 if (group.problem()) throw new Error(group.problem());
 const { exited } = group.start([process.execPath, "-e", ${JSON.stringify(WORKER)}], process.env);
 process.stdin.once("data", async (line) => {

@@ -1,9 +1,9 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { source } from "./source";
-
-const { exitCode, findProgram, isAlive, named, parseStat, resolved, unshareCommand } = source;
+import { shellExitCode, findProgram, resolveCommand } from "../../../runtime/worker-lease/containment-child";
+import { findUnshareCommand } from "../../../runtime/worker-lease/containment-namespace";
+import { isAlive, formatProcesses, parseStat } from "../../../runtime/worker-lease/containment-processes";
 
 let folder: string;
 beforeEach(() => {
@@ -49,9 +49,9 @@ describe("a process in /proc", () => {
   });
 
   it("is named with its PID, and many are counted", () => {
-    const list = [1, 2, 3, 4, 5, 6, 7].map((pid) => ({ pid, name: "sleep" }));
-    expect(named(list.slice(0, 2))).toBe("1 sleep, 2 sleep");
-    expect(named(list)).toBe("1 sleep, 2 sleep, 3 sleep, 4 sleep, 5 sleep and 2 more");
+    const list = [1, 2, 3, 4, 5, 6, 7].map((pid) => ({ ...parseStat(stat("sleep", "S", 1)), pid }));
+    expect(formatProcesses(list.slice(0, 2))).toBe("1 sleep, 2 sleep");
+    expect(formatProcesses(list)).toBe("1 sleep, 2 sleep, 3 sleep, 4 sleep, 5 sleep and 2 more");
   });
 });
 
@@ -59,7 +59,7 @@ describe("a command", () => {
   it("is the first executable file of its name in the PATH of its own environment", () => {
     const file = program("echo");
     writeFileSync(join(folder, "text"), "");
-    expect(resolved(["echo", "a b"], { PATH: `/nowhere${delimiter}${folder}` })).toEqual([file, "a b"]);
+    expect(resolveCommand(["echo", "a b"], { PATH: `/nowhere${delimiter}${folder}` })).toEqual([file, "a b"]);
     expect(findProgram("text", folder)).toBeUndefined();
     expect(findProgram(file, undefined)).toBe(file);
     // A folder can be "executed" too.
@@ -69,22 +69,22 @@ describe("a command", () => {
   });
 
   it("is refused when it is not there, and says where it was looked for", () => {
-    expect(() => resolved(["no-such"], { PATH: "/nowhere" })).toThrow(
+    expect(() => resolveCommand(["no-such"], { PATH: "/nowhere" })).toThrow(
       "no-such cannot be started: no executable file of that name in PATH (/nowhere)",
     );
-    expect(() => resolved(["./no-such"], {})).toThrow(
+    expect(() => resolveCommand(["./no-such"], {})).toThrow(
       /^\.\/no-such cannot be started: no executable file of that name$/,
     );
-    expect(() => resolved([], {})).toThrow("no command was given; give one after --");
+    expect(() => resolveCommand([], {})).toThrow("no command was given; give one after --");
   });
 
-  it.each([
+  it.each<[number | null, NodeJS.Signals | null, number]>([
     [0, null, 0],
     [7, null, 7],
     [null, "SIGTERM", 143],
     [null, "SIGKILL", 137],
   ])("that ends with code %s, signal %s, ended with %i", (code, signal, result) => {
-    expect(exitCode(code, signal)).toBe(result);
+    expect(shellExitCode(code, signal)).toBe(result);
   });
 });
 
@@ -95,7 +95,7 @@ describe("a PID namespace", () => {
       "setpriv",
       `if ${condition}; then exit 7; fi; echo "unshare: unshare failed: Operation not permitted" >&2; exit 1`,
     );
-    return unshareCommand({
+    return findUnshareCommand({
       root,
       tool: (name) => (name === "setpriv" ? setpriv : `/tools/${name}`),
       read: (name) => settings[name],
@@ -155,10 +155,10 @@ describe("a PID namespace", () => {
 
   it("is refused without its tools", () => {
     expect(
-      unshareCommand({ root: true, tool: (name) => (name === "unshare" ? undefined : name), read: () => undefined })
+      findUnshareCommand({ root: true, tool: (name) => (name === "unshare" ? undefined : name), read: () => undefined })
         .problem,
     ).toMatch(/^unshare not found\. .*apt-get install util-linux$/);
-    expect(unshareCommand({ root: true, tool: () => undefined, read: () => undefined }).problem).toMatch(
+    expect(findUnshareCommand({ root: true, tool: () => undefined, read: () => undefined }).problem).toMatch(
       /^setpriv and unshare not found/,
     );
   });

@@ -4,7 +4,6 @@ import {
   accessSync,
   chmodSync,
   constants,
-  cpSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -15,17 +14,17 @@ import {
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
+import { bundleModules, type Defect } from "../planted-defects";
 
-export const MODULES = join(__dirname, "../../../runtime/worker-lease");
 const DRIVER = join(__dirname, "driver.mjs");
 const MARK = "GVFX_MARK=";
 /** A very busy machine's time to end what is to end, in milliseconds; an idle one takes some 20. */
 export const DEAD_WITHIN_MS = 5000;
 /** What lives for so long after its wrapper, in milliseconds, is meant to live on. */
-export const LIVES_ON_AFTER_MS = 2000;
+export const SURVIVAL_THRESHOLD_MS = 2000;
 
-export type Kind = "container" | "host";
-export interface Said {
+export type ContainmentKind = "container" | "host";
+export interface DriverMessage {
   readonly problem?: string | null;
   readonly started?: true;
   readonly refused?: string;
@@ -36,7 +35,7 @@ export interface Said {
   readonly message?: string;
 }
 
-const inPath = (name: string): string | undefined =>
+const findInPath = (name: string): string | undefined =>
   (process.env.PATH ?? "")
     .split(delimiter)
     .map((folder) => join(folder, name))
@@ -49,7 +48,7 @@ const inPath = (name: string): string | undefined =>
       }
     });
 
-export const BUN = inPath("bun");
+export const BUN = findInPath("bun");
 
 /** A group of tests for each program that runs the lease: Bun in production, Node where a legacy host has that. Visibly skipped for one that is absent. */
 export function describeEachRuntime(body: (runtime: string) => void): void {
@@ -59,15 +58,15 @@ export function describeEachRuntime(body: (runtime: string) => void): void {
 }
 
 /** A namespace of our own stands for a container: its PID 1 is an init, or the wrapper. */
-export const NAMESPACE = ["unshare", "--pid", "--fork", "--kill-child=KILL", "--mount-proc", "--"];
+export const IN_NEW_NAMESPACE = ["unshare", "--pid", "--fork", "--kill-child=KILL", "--mount-proc", "--"];
 export const INIT =
-  inPath("tini") ??
-  inPath("docker-init") ??
+  findInPath("tini") ??
+  findInPath("docker-init") ??
   (existsSync("/usr/libexec/docker/docker-init") ? "/usr/libexec/docker/docker-init" : undefined);
 /** Who runs a worker on a host: not root. */
 export const AS_NOBODY = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--"];
 
-const works = (command: readonly string[]): boolean =>
+const canRunUnder = (command: readonly string[]): boolean =>
   spawnSync(command[0], [...command.slice(1), "true"]).status === 0;
 
 /** Like `describe`, but visibly skipped where this machine cannot do it. */
@@ -77,10 +76,10 @@ export function describeOnLinux(title: string, needs: "root" | "user namespaces"
     process.platform !== "linux"
       ? "not Linux"
       : needs === "root"
-        ? works(NAMESPACE)
+        ? canRunUnder(IN_NEW_NAMESPACE)
           ? ""
           : "no PID namespace can be made: root needs CAP_SYS_ADMIN"
-        : works([...asNobody, "unshare", "--user", "--map-current-user", "--pid", "--fork", "--"])
+        : canRunUnder([...asNobody, "unshare", "--user", "--map-current-user", "--pid", "--fork", "--"])
           ? ""
           : "no user namespaces for others than root";
   if (absent) describe.skip(`${title} (skipped: ${absent})`, body);
@@ -88,7 +87,7 @@ export function describeOnLinux(title: string, needs: "root" | "user namespaces"
 }
 
 /** A folder that everyone may read, and that goes with the tests. */
-export class Folder {
+export class TemporaryFolder {
   readonly path = mkdtempSync(join(tmpdir(), "gvfx-contain-"));
 
   constructor() {
@@ -103,22 +102,18 @@ export class Folder {
     return file;
   }
 
-  /** The modules with texts in one of them replaced; each must be there once, so a defect never goes stale unseen. */
-  planted(module: string, ...defects: readonly (readonly [text: string, by: string])[]): string {
-    const folder = mkdtempSync(join(this.path, "planted-"));
+  /** Bundles the containment modules with the given defects, and returns the bundle's path. */
+  bundle(defects: readonly Defect[] = []): string {
+    const folder = mkdtempSync(join(this.path, "bundle-"));
     chmodSync(folder, 0o755);
-    for (const file of readdirSync(MODULES).filter((name) => name.endsWith(".mjs")))
-      cpSync(join(MODULES, file), join(folder, file));
-    let source = readFileSync(join(folder, module), "utf8");
-    for (const [text, by] of defects) {
-      if (source.split(text).length !== 2)
-        throw new Error(
-          `${JSON.stringify(text)} is ${source.split(text).length - 1} times in ${module}, and must be there once: adapt the planted defect`,
-        );
-      source = source.replace(text, () => by);
-    }
-    writeFileSync(join(folder, module), source);
-    return folder;
+    const file = join(folder, "containment.mjs");
+    writeFileSync(file, bundleModules(["containment"], "esm", defects));
+    return file;
+  }
+
+  /** Returns the path of a containment bundle in which each text of `module` is replaced. */
+  bundleWithDefects(module: string, ...replacements: readonly (readonly [text: string, by: string])[]): string {
+    return this.bundle(replacements.map(([text, by]) => ({ module, text, by })));
   }
 
   remove(): void {
@@ -128,12 +123,12 @@ export class Folder {
 
 export interface WrapperOptions {
   readonly runtime: string;
-  readonly kind: Kind;
+  readonly kind: ContainmentKind;
   readonly command: readonly string[];
   /** What stands before the runtime: a namespace, an init, another user. @default nothing */
   readonly under?: readonly string[];
-  /** Folder of the modules. @default the real ones */
-  readonly modules?: string;
+  /** Path of the containment bundle. */
+  readonly bundle: string;
   /** Looked through before the rest of PATH. @default nothing */
   readonly path?: string;
 }
@@ -142,12 +137,12 @@ export interface WrapperOptions {
 export class Wrapper {
   private static count = 0;
   readonly mark = `${MARK}${process.pid}-${++Wrapper.count}`;
-  readonly said: Said[] = [];
+  readonly messages: DriverMessage[] = [];
   readonly ended: Promise<number | null>;
   private readonly process: ChildProcess;
 
-  constructor({ runtime, kind, command, under = [], modules = MODULES, path }: WrapperOptions) {
-    const all = [...under, runtime, DRIVER, modules, kind, "--", ...command];
+  constructor({ runtime, kind, command, under = [], bundle, path }: WrapperOptions) {
+    const all = [...under, runtime, DRIVER, bundle, kind, "--", ...command];
     this.process = spawn(all[0], all.slice(1), {
       stdio: ["pipe", "pipe", "inherit"],
       env: {
@@ -159,7 +154,7 @@ export class Wrapper {
     this.process.stdin?.on("error", () => {});
     createInterface({ input: this.process.stdout as NodeJS.ReadableStream }).on("line", (line) => {
       try {
-        this.said.push(JSON.parse(line) as Said);
+        this.messages.push(JSON.parse(line) as DriverMessage);
       } catch {
         // The command's own output.
       }
@@ -167,18 +162,18 @@ export class Wrapper {
     this.ended = new Promise((done) => this.process.once("exit", (code) => done(code)));
   }
 
-  tell(...words: readonly string[]): this {
+  send(...words: readonly string[]): this {
     this.process.stdin?.write(words.map((word) => `${word}\n`).join(""));
     return this;
   }
 
   /** The first thing said that has a field, at the latest when a busy machine has had its time. */
-  async hears(field: keyof Said): Promise<Said> {
+  async waitForMessage(field: keyof DriverMessage): Promise<DriverMessage> {
     await until(
-      () => this.said.some((s) => field in s),
-      `the wrapper says "${field}"; it said ${JSON.stringify(this.said)}`,
+      () => this.messages.some((s) => field in s),
+      `the wrapper says "${field}"; it said ${JSON.stringify(this.messages)}`,
     );
-    return this.said.find((s) => field in s) as Said;
+    return this.messages.find((s) => field in s) as DriverMessage;
   }
 
   /** The host's PID of the wrapper itself, below the programs that launch it. */
@@ -196,24 +191,24 @@ export class Wrapper {
   }
 
   /** Everyone alive that the command started, and the command. */
-  alive(): number[] {
-    return pids().filter((pid) => isAlive(pid) && marked(pid, this.mark));
+  livePids(): number[] {
+    return pids().filter((pid) => isAlive(pid) && hasMarker(pid, this.mark));
   }
 
   /** Until so many are alive. */
-  async has(count: number): Promise<void> {
+  async waitForProcesses(count: number): Promise<void> {
     await until(
-      () => this.alive().length >= count,
-      `${count} processes are up; there are ${this.alive().length}, and the wrapper said ${JSON.stringify(this.said)}`,
+      () => this.livePids().length >= count,
+      `${count} processes are up; there are ${this.livePids().length}, and the wrapper said ${JSON.stringify(this.messages)}`,
     );
   }
 
   /** Ends the wrapper as nothing can be ended worse, and measures until all that it started is dead. @returns milliseconds, or who lives after `withinMs` */
-  async killed(withinMs: number): Promise<{ readonly ms: number; readonly left: readonly number[] }> {
+  async killAndMeasure(withinMs: number): Promise<{ readonly ms: number; readonly left: readonly number[] }> {
     const began = performance.now();
     process.kill(this.pid(), "SIGKILL");
     for (;;) {
-      const left = this.alive();
+      const left = this.livePids();
       const ms = performance.now() - began;
       if (left.length === 0 || ms > withinMs) return { ms, left };
       await new Promise((done) => setTimeout(done, 1));
@@ -228,10 +223,10 @@ export class Wrapper {
     let empty = 0;
     // Between two programs of one process its environment cannot be read for a moment: one empty look is none.
     await until(() => {
-      const alive = this.alive();
+      const alive = this.livePids();
       empty = alive.length === 0 ? empty + 1 : 0;
       since = alive.some((pid) => commandLine(pid).split("\0")[1] === script) ? (since ?? Date.now()) : undefined;
-      return empty > 5 || Date.now() - (since ?? Infinity) > LIVES_ON_AFTER_MS;
+      return empty > 5 || Date.now() - (since ?? Infinity) > SURVIVAL_THRESHOLD_MS;
     }, "the start that was under way has come to an end");
     return since !== undefined;
   }
@@ -239,8 +234,8 @@ export class Wrapper {
   /** Ends everything, also what a planted defect let live. */
   end(): void {
     this.process.kill("SIGKILL");
-    for (let round = 0; round < 50 && this.alive().length > 0; round++)
-      for (const pid of this.alive()) spawnSync("kill", ["-KILL", String(pid)]);
+    for (let round = 0; round < 50 && this.livePids().length > 0; round++)
+      for (const pid of this.livePids()) spawnSync("kill", ["-KILL", String(pid)]);
   }
 }
 
@@ -249,7 +244,7 @@ export async function until(holds: () => boolean, what: string): Promise<void> {
     if (Date.now() > end) throw new Error(`not within 60 s: ${what}`);
 }
 
-const text = (file: string): string => {
+const readOrEmpty = (file: string): string => {
   try {
     return readFileSync(file, "utf8");
   } catch {
@@ -260,10 +255,11 @@ const pids = (): number[] =>
   readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name))
     .map(Number);
-const commandLine = (pid: number): string => text(`/proc/${pid}/cmdline`);
-const marked = (pid: number, mark: string): boolean => text(`/proc/${pid}/environ`).split("\0").includes(mark);
+const commandLine = (pid: number): string => readOrEmpty(`/proc/${pid}/cmdline`);
+const hasMarker = (pid: number, mark: string): boolean =>
+  readOrEmpty(`/proc/${pid}/environ`).split("\0").includes(mark);
 const stat = (pid: number): string[] =>
-  text(`/proc/${pid}/stat`)
+  readOrEmpty(`/proc/${pid}/stat`)
     .replace(/^.*\) /s, "")
     .split(" ");
 const parentOf = (pid: number): number => Number(stat(pid)[1]);

@@ -1,7 +1,7 @@
 /** Everything that one wrapper started: it runs while any of it is alive and the machine is not frozen. */
 import { Timeline } from "./timeline";
 
-export interface ChildHabits {
+export interface ChildBehavior {
   /** Milliseconds from SIGTERM until it ends, null: it ignores the signal. */
   readonly endsAfterMs: number | null;
   /** Milliseconds a kill takes until everything is dead. */
@@ -22,7 +22,7 @@ export class Child {
 
   constructor(
     private readonly timeline: Timeline,
-    private readonly habits: ChildHabits,
+    private readonly habits: ChildBehavior,
     private readonly changed: () => void,
     private readonly news: { exited(code: number): void; dead(): void },
   ) {}
@@ -49,13 +49,14 @@ export class Child {
   }
 
   terminate(): void {
-    if (this.habits.endsAfterMs !== null) this.later(this.habits.endsAfterMs, () => this.exit(this.habits.code));
+    if (this.habits.endsAfterMs !== null)
+      this.afterUnfrozenMs(this.habits.endsAfterMs, () => this.exit(this.habits.code));
   }
 
   exit(code: number): void {
     if (!this.process) return;
     this.process = false;
-    if (!this.habits.detaches) this.vanish();
+    if (!this.habits.detaches) this.markDead();
     this.news.exited(code);
   }
 
@@ -69,13 +70,13 @@ export class Child {
     if (this.dying) return;
     this.dying = true;
     // Dead a little before it is known to be.
-    this.later(this.habits.killMs * 0.9, () => {
+    this.afterUnfrozenMs(this.habits.killMs * 0.9, () => {
       const exited = this.process;
       this.process = false;
-      this.vanish();
+      this.markDead();
       if (exited) this.news.exited(137);
     });
-    this.later(this.habits.killMs, () => {
+    this.afterUnfrozenMs(this.habits.killMs, () => {
       this.dying = false;
       this.news.dead();
     });
@@ -85,7 +86,7 @@ export class Child {
   crash(): void {
     this.process = false;
     this.generation += 1;
-    this.vanish();
+    this.markDead();
   }
 
   freeze(until: number): void {
@@ -95,18 +96,18 @@ export class Child {
     this.timeline.at(until, this.changed);
   }
 
-  private vanish(): void {
+  private markDead(): void {
     if (!this.alive) return;
     this.alive = false;
     this.changed();
   }
 
   /** In the child's own time, which stands still while it is frozen. */
-  private later(ms: number, action: () => void, generation = this.generation): void {
+  private afterUnfrozenMs(ms: number, action: () => void, generation = this.generation): void {
     const frozen = this.frozenTotal;
     this.timeline.after(ms, () => {
       if (generation !== this.generation) return;
-      if (this.frozenTotal > frozen) this.later(this.frozenTotal - frozen, action, generation);
+      if (this.frozenTotal > frozen) this.afterUnfrozenMs(this.frozenTotal - frozen, action, generation);
       else action();
     });
   }

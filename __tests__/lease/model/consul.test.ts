@@ -87,5 +87,5 @@ test("a new leader counts sessions anew; the deposed one answers renewals withou
 });
 
 test("a planted defect whose text is not in the protocol is an error, and does not pass as found", () => {
-  expect(() => loadProtocol({ text: "no such text", by: "" })).toThrow('"no such text" is 0 times in protocol.mjs');
+  expect(() => loadProtocol({ text: "no such text", by: "" })).toThrow('"no such text" is 0 times in protocol.ts');
 });

@@ -11,7 +11,7 @@ export type Request =
   | { type: "create" | "read" }
   | { type: "acquire"; session: string; ownerIndex: number }
   | { type: "renew" | "release" | "destroy"; session: string };
-export type Answer =
+export type ConsulResponse =
   | { status: 200; session?: string; owner?: Owner; ownerIndex?: number; holder?: string | null }
   | { status: 404 | 409 | 500 };
 
@@ -30,7 +30,7 @@ export class Consul {
   private lockDelayUntil = 0;
   private index = 1;
   private ownerIndex = 1;
-  private made = 0;
+  private sessionCount = 0;
   private leader = true;
   private silent = false;
   /** Called when a contender's session got the lock. */
@@ -43,7 +43,7 @@ export class Consul {
   ) {}
 
   /** @returns undefined: no answer @param contender its number, which decides whom it talks to after an election */
-  handle(contender: number, request: Request): Answer | undefined {
+  handle(contender: number, request: Request): ConsulResponse | undefined {
     if (this.silent) return undefined;
     if (this.timeline.now < this.deposed.until && (this.deposed.contenders >> contender) & 1) {
       if (request.type !== "renew") return { status: 500 };
@@ -53,11 +53,11 @@ export class Consul {
     return this.apply(contender, request);
   }
 
-  private apply(contender: number, request: Request): Answer {
+  private apply(contender: number, request: Request): ConsulResponse {
     switch (request.type) {
       case "create": {
-        const session = `s${++this.made}`;
-        this.count(session);
+        const session = `s${++this.sessionCount}`;
+        this.resetTtl(session);
         return { status: 200, session };
       }
       case "read":
@@ -77,7 +77,7 @@ export class Consul {
       }
       case "renew":
         if (!this.sessions.has(request.session)) return { status: 404 };
-        this.count(request.session);
+        this.resetTtl(request.session);
         return { status: 200 };
       case "release":
         if (this.holder === request.session) this.holder = null;
@@ -88,19 +88,19 @@ export class Consul {
     }
   }
 
-  private count(session: string): void {
+  private resetTtl(session: string): void {
     const known = this.sessions.has(session);
     this.sessions.set(session, this.timeline.now + 2 * this.settings.ttlMs);
-    if (!known) this.watch(session);
+    if (!known) this.scheduleExpiry(session);
   }
 
-  private watch(session: string): void {
+  private scheduleExpiry(session: string): void {
     this.timeline.at(this.sessions.get(session)!, () => {
       const endsAt = this.sessions.get(session);
       if (endsAt === undefined) return;
       // Without a leader nothing expires; the next one counts anew.
       if (endsAt <= this.timeline.now && this.leader) this.end(session);
-      else if (this.leader) this.watch(session);
+      else if (this.leader) this.scheduleExpiry(session);
     });
   }
 
@@ -142,7 +142,7 @@ export class Consul {
       this.silent = false;
       for (const session of this.sessions.keys()) {
         this.sessions.set(session, this.timeline.now + 2 * this.settings.ttlMs);
-        this.watch(session);
+        this.scheduleExpiry(session);
       }
     });
   }

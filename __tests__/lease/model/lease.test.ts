@@ -1,20 +1,21 @@
 /** The lease protocol under random schedules, in simulated time; GVFX_MODEL_RUNS and GVFX_MODEL_SEED for more and others. */
 import fc from "fast-check";
-import { hold, PROPERTIES, type PropertyName } from "./properties";
-import { loadProtocol, type Replacement } from "./protocol-source";
+import type { Replacement } from "../planted-defects";
+import { assertProperty, PROPERTIES, type PropertyName } from "./properties";
+import { loadProtocol } from "./protocol-source";
 import type { Schedule } from "./schedule";
 import { Simulation, type Defects } from "./simulation";
 
 const RUNS = Number(process.env.GVFX_MODEL_RUNS ?? 350);
 const SEED = Number(process.env.GVFX_MODEL_SEED ?? 7);
 /** Of the properties whose schedules have one fault and little to vary. */
-const FEW = Math.ceil(RUNS / 10);
+const FEW_RUNS = Math.ceil(RUNS / 10);
 const MINUTE_MS = 60_000;
 
 const protocol = loadProtocol();
 
 /** What a contender does all the time. */
-const DULL = /standby \+ .*-> standby|active \+ .*"(tick|renewed)".*-> active/;
+const ROUTINE_LINE = /standby \+ .*-> standby|active \+ .*"(tick|renewed)".*-> active/;
 
 /** The counterexample with what happened in it, in order. */
 function describeFailure(schedule: Schedule, defects: Defects, error: unknown): string {
@@ -23,40 +24,49 @@ function describeFailure(schedule: Schedule, defects: Defects, error: unknown): 
   return [
     String(error),
     JSON.stringify(schedule),
-    ...traced.lines.filter((line) => !DULL.test(line)).slice(0, 150),
+    ...traced.lines.filter((line) => !ROUTINE_LINE.test(line)).slice(0, 150),
   ].join("\n");
 }
 
 function check(name: PropertyName, defects: Defects, numRuns: number, kind: RegExp, endOnFailure: boolean) {
   return fc.check(
-    fc.property(PROPERTIES[name].schedules, (schedule) => hold(name, schedule, defects, kind)),
+    fc.property(PROPERTIES[name].schedules, (schedule) => assertProperty(name, schedule, defects, kind)),
     { numRuns, seed: SEED, endOnFailure },
   );
 }
 
-const holds: readonly [PropertyName, number, string, Partial<Defects>?][] = [
+const PROPERTY_CASES: readonly [PropertyName, number, string, Partial<Defects>?][] = [
   ["always", RUNS, "never two, only under its owner, one again after the last fault, exit codes"],
-  ["always", FEW * 2, "the same without a fence, but for a worker that wakes before its wrapper", { fence: "none" }],
+  [
+    "always",
+    FEW_RUNS * 2,
+    "the same without a fence, but for a worker that wakes before its wrapper",
+    { fence: "none" },
+  ],
   [
     "expiryAlone",
-    FEW * 2,
+    FEW_RUNS * 2,
     "never two without any lock-delay, as long as sessions end by their TTL alone",
     { lockDelayMs: 0 },
   ],
-  ["deletions", FEW * 2, "the lease key deleted: two run until the holder's deadline at most"],
-  ["deletionAlone", FEW, "the lease key deleted and nothing else wrong: two run until the holder's next look at most"],
+  ["deletions", FEW_RUNS * 2, "the lease key deleted: two run until the holder's deadline at most"],
+  [
+    "deletionAlone",
+    FEW_RUNS,
+    "the lease key deleted and nothing else wrong: two run until the holder's next look at most",
+  ],
   [
     "unseenPause",
-    FEW,
+    FEW_RUNS,
     "a machine stopped by its host, which no clock of it sees: two run until its next look, or its deadline, at most",
   ],
-  ["handOver", FEW, "a hand-over waits for no lock-delay"],
-  ["unnoticed", FEW, "a short interruption does not disturb the child"],
-  ["returns", FEW, "after Consul's return nobody waits for a session to end whose contender lives"],
-  ["slowKills", FEW, "the lock is kept while a kill takes longer than allowed for"],
+  ["handOver", FEW_RUNS, "a hand-over waits for no lock-delay"],
+  ["unnoticed", FEW_RUNS, "a short interruption does not disturb the child"],
+  ["returns", FEW_RUNS, "after Consul's return nobody waits for a session to end whose contender lives"],
+  ["slowKills", FEW_RUNS, "the lock is kept while a kill takes longer than allowed for"],
 ];
 
-test.each(holds)(
+test.each(PROPERTY_CASES)(
   "%s, %i schedules: %s",
   (name, runs, _, more = {}) => {
     const defects = { protocol, ...more };
@@ -78,54 +88,57 @@ interface PlantedDefect {
   readonly around?: Partial<Defects>;
 }
 
-const TWO = /ran at once/;
+const OVERLAP_VIOLATION = /ran at once/;
 const DEFECTS: readonly PlantedDefect[] = [
   {
     name: "the deadline counts from the answer",
     found: "always",
-    as: TWO,
+    as: OVERLAP_VIOLATION,
     text: { text: "Math.max(state.renewedAt, event.sentAt)", by: "Math.max(state.renewedAt, at)" },
     around: { fence: "none" },
   },
   {
     name: "the lock is released without waiting for the kill",
     found: "always",
-    as: TWO,
-    text: { text: 'go("killing", reason, { type: "kill" })', by: '(effects.push({ type: "kill" }), release(reason))' },
+    as: OVERLAP_VIOLATION,
+    text: {
+      text: 'enterPhase("killing", reason, { type: "kill" })',
+      by: '(effects.push({ type: "kill" }), release(reason))',
+    },
   },
   {
     name: "the lock is released while the child is asked to end",
     found: "always",
-    as: TWO,
+    as: OVERLAP_VIOLATION,
     text: {
-      text: 'go("draining", reason, { type: "signal", signal })',
-      by: 'go("draining", reason, { type: "signal", signal }, { type: "release", session: state.session })',
+      text: 'enterPhase("draining", reason, { type: "signal", signal })',
+      by: 'enterPhase("draining", reason, { type: "signal", signal }, { type: "release", session: state.session })',
     },
   },
-  { name: "no lock-delay", found: "always", as: TWO, around: { lockDelayMs: 0 } },
+  { name: "no lock-delay", found: "always", as: OVERLAP_VIOLATION, around: { lockDelayMs: 0 } },
   {
     name: "no kill at the deadline",
     found: "always",
-    as: TWO,
-    text: { text: "if (silent >= timing.killAfterMs) kill(", by: "if (false) kill(" },
+    as: OVERLAP_VIOLATION,
+    text: { text: "if (sinceRenewalMs >= timing.killAfterMs) kill(", by: "if (false) kill(" },
     around: { fence: "none" },
   },
   {
     name: "no timer in the kernel ends a worker that wakes before its wrapper",
     found: "always",
-    as: TWO,
+    as: OVERLAP_VIOLATION,
     around: { fence: "broken" },
   },
   {
     name: "the end by that timer is taken for the worker's own",
     found: "always",
     as: /exits with 137, not at all/,
-    text: { text: "!state.asked && !fenced(event.code)", by: "!state.asked" },
+    text: { text: "!state.signalled && !killedByFence(event.code)", by: "!state.signalled" },
   },
   {
     name: "what the child started is left alive",
     found: "always",
-    as: TWO,
+    as: OVERLAP_VIOLATION,
     text: {
       text: "if (holding) kill(state.reason ?? `the worker exited with code ${event.code}`)",
       by: "if (holding) release(null)",
@@ -134,20 +147,20 @@ const DEFECTS: readonly PlantedDefect[] = [
   {
     name: "no renewals while a kill lasts",
     found: "slowKills",
-    as: TWO,
-    text: { text: 'const keeping = holding || state.phase === "killing"', by: "const keeping = holding" },
+    as: OVERLAP_VIOLATION,
+    text: { text: 'const renewing = holding || state.phase === "killing"', by: "const renewing = holding" },
   },
   {
     name: "a renewal is trusted without a consistent read",
     found: "deletions",
-    as: TWO,
+    as: OVERLAP_VIOLATION,
     around: { trustsRenewals: true },
   },
   {
     name: "a lost lease does not kill",
     found: "deletionAlone",
-    as: TWO,
-    text: { text: 'if (holding && mine) kill("the lease was lost")', by: "" },
+    as: OVERLAP_VIOLATION,
+    text: { text: 'if (holding && isOwnSession) kill("the lease was lost")', by: "" },
   },
   {
     name: "the lease is taken under any owner",
@@ -178,7 +191,7 @@ const DEFECTS: readonly PlantedDefect[] = [
     found: "always",
     as: /starts a child, and was to exit/,
     text: {
-      text: "if (state.exitCode === null ? holding && !state.asked && !fenced(event.code) : state.exitCode !== CANNOT_START) state.exitCode = event.code",
+      text: "if ( state.exitCode === null ? holding && !state.signalled && !killedByFence(event.code) : state.exitCode !== EXIT_CANNOT_START ) state.exitCode = event.code",
       by: "if (state.exitCode !== null) state.exitCode = event.code",
     },
   },
@@ -187,15 +200,15 @@ const DEFECTS: readonly PlantedDefect[] = [
     found: "always",
     as: /exits with 0, not/,
     text: {
-      text: "if (state.exitCode === null ? holding && !state.asked && !fenced(event.code) : state.exitCode !== CANNOT_START) state.exitCode = event.code",
-      by: "if (holding && !state.asked && !fenced(event.code)) state.exitCode = event.code",
+      text: "if ( state.exitCode === null ? holding && !state.signalled && !killedByFence(event.code) : state.exitCode !== EXIT_CANNOT_START ) state.exitCode = event.code",
+      by: "if (holding && !state.signalled && !killedByFence(event.code)) state.exitCode = event.code",
     },
   },
   {
     name: "a command that cannot be started ends with 0",
     found: "always",
     as: /exits with 0, not 126/,
-    text: { text: "state.exitCode = CANNOT_START", by: "state.exitCode = 0" },
+    text: { text: "state.exitCode = EXIT_CANNOT_START", by: "state.exitCode = 0" },
   },
   {
     name: "a refused lease is never asked for again",
@@ -208,15 +221,15 @@ const DEFECTS: readonly PlantedDefect[] = [
     found: "handOver",
     as: /the hand-over took/,
     text: {
-      text: 'go("releasing", reason, { type: "release", session: state.session })',
-      by: 'go("destroying", reason, { type: "destroy", session: state.session })',
+      text: 'enterPhase("releasing", reason, { type: "release", session: state.session })',
+      by: 'enterPhase("destroying", reason, { type: "destroy", session: state.session })',
     },
   },
   {
     name: "a renewal that fails counts as a lost lease",
     found: "unnoticed",
     as: /the child ended/,
-    text: { text: 'case "renew-failed":', by: 'case "renew-failed": if (holding && mine) kill("failed");' },
+    text: { text: 'case "renew-failed":', by: 'case "renew-failed": if (holding && isOwnSession) kill("failed");' },
   },
   {
     name: "a release that failed is followed by a destroy",
@@ -228,7 +241,7 @@ const DEFECTS: readonly PlantedDefect[] = [
     name: "a session that could not be given back is left to end",
     found: "returns",
     as: /after Consul's return/,
-    text: { text: "event.holder !== null && event.holder === state.former", by: "false" },
+    text: { text: "event.holder !== null && event.holder === state.previousSession", by: "false" },
   },
 ];
 
@@ -236,7 +249,7 @@ test.each(DEFECTS)(
   "planted: $name, found by $found",
   ({ found, as, text, around }) => {
     const defects = { protocol: text ? loadProtocol(text) : protocol, ...around };
-    const runs = holds.find(([property]) => property === found)![1];
+    const runs = PROPERTY_CASES.find(([property]) => property === found)![1];
     const { failed, numRuns } = check(found, defects, runs, as, true);
     if (!failed) throw new Error(`not found by ${numRuns} schedules of seed ${SEED}`);
   },

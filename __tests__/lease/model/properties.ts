@@ -1,9 +1,9 @@
 /** What must hold for a schedule; each property runs the schedule and returns what it violated. */
 import fc from "fast-check";
 import type { Owner } from "./consul";
-import { CALM, CALM_MS, type Weather } from "./network";
+import { NO_FAULTS, MAX_LATENCY_MS, type FaultRates } from "./network";
 import {
-  CALM_FROM_MS,
+  FAULTS_END_MS,
   contender,
   cut,
   deleteKey,
@@ -15,7 +15,7 @@ import {
   type Fault,
   type Schedule,
 } from "./schedule";
-import type { Overlap } from "./roll";
+import type { Overlap } from "./run-recorder";
 import { FEW_RENEWALS_MS, Simulation, type Defects } from "./simulation";
 import { DRIFT, KILL_MS, RESUME_MS, TICK_MS, TIMING } from "./timing";
 
@@ -24,35 +24,35 @@ export interface Property {
   violations(simulation: Simulation): readonly string[];
 }
 
-const told = ({ who, from, to }: Overlap, bound: string) =>
+const formatOverlap = ({ who, from, to }: Overlap, bound: string) =>
   `${who.map(({ name }) => name).join(" and ")} ran at once from ${Math.round(from)} to ${Math.round(to)} ms: ${bound}`;
-const judge = (simulation: Simulation) => simulation.run().violations;
+const allViolations = (simulation: Simulation) => simulation.run().violations;
 
-const calm = (
+const scheduleWith = (
   contenders: Schedule["contenders"],
   faults: readonly Fault[],
   seed: number,
   owner: Owner = "nomad",
-  weather: Weather = CALM,
-): Schedule => ({ seed, owner, weather, contenders, faults });
+  faultRates: FaultRates = NO_FAULTS,
+): Schedule => ({ seed, owner, faultRates, contenders, faults });
 const nomad = contender(fc.constant("nomad")).map((traits) => ({ ...traits, arrivesAt: 0, cannotStart: false }));
 const legacy = contender(fc.constant("legacy")).map((traits) => ({ ...traits, arrivesAt: 0, cannotStart: false }));
 const seed = fc.integer({ min: 0, max: 2 ** 31 });
 /** A moment at which the lease has long been held, so no two faults of these schedules meet. */
-const settled = fc.integer({ min: 15_000, max: 20_000 });
+const settledTime = fc.integer({ min: 15_000, max: 20_000 });
 
 /** From one child's death to the next one's start: its end is verified, the lock released. The standby looks, makes a session, takes the lock. */
-export const HAND_OVER_MS = KILL_MS + TIMING.renewEveryMs + TICK_MS + 10 * CALM_MS;
+export const HAND_OVER_MS = KILL_MS + TIMING.renewEveryMs + TICK_MS + 10 * MAX_LATENCY_MS;
 /** An interruption that no child notices: the last renewal before it may be one period old, the first after it comes one period later. */
-export const UNNOTICED_MS = TIMING.terminateAfterMs - 2 * (TIMING.renewEveryMs + TICK_MS) - 8 * CALM_MS;
+export const TOLERATED_OUTAGE_MS = TIMING.terminateAfterMs - 2 * (TIMING.renewEveryMs + TICK_MS) - 8 * MAX_LATENCY_MS;
 /** From Consul's return to a running child, if the contender that held the lock lives: its last request must time out first. */
-export const RETURN_MS = TIMING.requestTimeoutMs + 2 * (TIMING.renewEveryMs + TICK_MS) + FEW_RENEWALS_MS;
+export const RESTART_AFTER_OUTAGE_MS = TIMING.requestTimeoutMs + 2 * (TIMING.renewEveryMs + TICK_MS) + FEW_RENEWALS_MS;
 /** Two run this long when the lease key is deleted and nothing else goes wrong: until the holder looks, and has killed. */
-export const DELETED_MS = TIMING.renewEveryMs + TICK_MS + 4 * CALM_MS + KILL_MS;
+export const DELETED_KEY_OVERLAP_MS = TIMING.renewEveryMs + TICK_MS + 4 * MAX_LATENCY_MS + KILL_MS;
 
 export const PROPERTIES = {
   /** Never two, only under its owner, one again soon after the last fault, exit codes: under every fault except a deleted lease key. */
-  always: { schedules: schedules(), violations: judge },
+  always: { schedules: schedules(), violations: allViolations },
 
   /** Without any lock-delay, but with sessions that end by their TTL alone: each of the two guards is enough. */
   expiryAlone: {
@@ -62,7 +62,7 @@ export const PROPERTIES = {
       ownerChange,
       stop,
     ),
-    violations: judge,
+    violations: allViolations,
   },
 
   /** The lease key deleted at any time: two run no longer than until the deadline of the one that held it. */
@@ -70,26 +70,26 @@ export const PROPERTIES = {
     schedules: schedules(deleteKey, deleteKey, cut, election, stop),
     violations: (simulation) => {
       simulation.run();
-      const beyond = simulation.roll.overlaps.filter(
+      const beyond = simulation.recorder.overlaps.filter(
         ({ from, to, excused }) =>
           !excused && !simulation.deletedAt.some((at) => from >= at && to <= at + TIMING.deadAfterMs * (1 + 2 * DRIFT)),
       );
       return [
         ...simulation.violations.filter((violation) => !violation.includes("ran at once")),
-        ...beyond.map((overlap) => told(overlap, `the key was deleted at ${simulation.deletedAt.join(", ")}`)),
+        ...beyond.map((overlap) => formatOverlap(overlap, `the key was deleted at ${simulation.deletedAt.join(", ")}`)),
       ];
     },
   },
 
   deletionAlone: {
     schedules: fc
-      .tuple(fc.tuple(nomad, nomad), settled, seed)
-      .map(([contenders, at, luck]) => calm(contenders, [{ at, type: "delete-key" }], luck)),
+      .tuple(fc.tuple(nomad, nomad), settledTime, seed)
+      .map(([contenders, at, randomSeed]) => scheduleWith(contenders, [{ at, type: "delete-key" }], randomSeed)),
     violations: (simulation) => {
       simulation.run();
-      return simulation.roll.overlaps
-        .filter(({ from, to }) => to - from > DELETED_MS)
-        .map((overlap) => told(overlap, `more than ${DELETED_MS} ms`));
+      return simulation.recorder.overlaps
+        .filter(({ from, to }) => to - from > DELETED_KEY_OVERLAP_MS)
+        .map((overlap) => formatOverlap(overlap, `more than ${DELETED_KEY_OVERLAP_MS} ms`));
     },
   },
 
@@ -98,40 +98,46 @@ export const PROPERTIES = {
     schedules: fc
       .tuple(
         fc.tuple(nomad, nomad),
-        settled,
+        settledTime,
         fc.integer({ min: 33_000, max: 38_000 }),
         fc.constantFrom(0, TIMING.deadAfterMs),
         seed,
       )
-      .map(([contenders, at, forMs, deafMs, luck]) =>
-        calm(contenders, [{ at, type: "pause", who: 0, forMs, deafMs, endsSession: false, unseen: true }], luck),
+      .map(([contenders, at, forMs, offlineMs, randomSeed]) =>
+        scheduleWith(
+          contenders,
+          [{ at, type: "pause", who: 0, forMs, offlineMs, endsSession: false, clockStops: true }],
+          randomSeed,
+        ),
       ),
     violations: (simulation) => {
       simulation.run();
       const [fault] = simulation.schedule.faults;
       const most =
-        "deafMs" in fault && fault.deafMs > 0 ? TIMING.deadAfterMs * (1 + 2 * DRIFT) : RESUME_MS + DELETED_MS;
-      return simulation.roll.overlaps
+        "offlineMs" in fault && fault.offlineMs > 0
+          ? TIMING.deadAfterMs * (1 + 2 * DRIFT)
+          : RESUME_MS + DELETED_KEY_OVERLAP_MS;
+      return simulation.recorder.overlaps
         .filter(({ from, to }) => to - from > most)
-        .map((overlap) => told(overlap, `more than ${most} ms`));
+        .map((overlap) => formatOverlap(overlap, `more than ${most} ms`));
     },
   },
 
   /** One is stopped, or the owner changes, while another stands by: no lock-delay is waited for. */
   handOver: {
     schedules: fc
-      .tuple(nomad, nomad, legacy, settled, fc.boolean(), seed)
-      .map(([first, second, other, at, stops, luck]) =>
-        calm(
+      .tuple(nomad, nomad, legacy, settledTime, fc.boolean(), seed)
+      .map(([first, second, other, at, stops, randomSeed]) =>
+        scheduleWith(
           stops ? [first, second] : [first, other],
           [stops ? { at, type: "stop", who: 0 } : { at, type: "owner", to: "legacy" }],
-          luck,
+          randomSeed,
         ),
       ),
     violations: (simulation) => {
       const {
         violations,
-        roll: { runs },
+        recorder: { runs },
       } = simulation.run();
       const [left, took] = [runs[0], runs[1]];
       return took.from - left.to <= HAND_OVER_MS
@@ -148,25 +154,29 @@ export const PROPERTIES = {
     schedules: fc
       .tuple(
         fc.tuple(nomad, nomad),
-        settled,
-        fc.integer({ min: 0, max: UNNOTICED_MS }),
+        settledTime,
+        fc.integer({ min: 0, max: TOLERATED_OUTAGE_MS }),
         fc.constantFrom("both" as const, "there" as const, "back" as const, "away" as const, "election" as const),
         seed,
       )
-      .map(([contenders, at, forMs, kind, luck]) => {
-        if (kind === "away") return calm(contenders, [{ at, type: "servers-away", forMs }], luck);
+      .map(([contenders, at, forMs, kind, randomSeed]) => {
+        if (kind === "away") return scheduleWith(contenders, [{ at, type: "servers-away", forMs }], randomSeed);
         if (kind === "election")
-          return calm(
+          return scheduleWith(
             contenders,
             [{ at, type: "election", forMs, staleMs: Math.min(forMs, 2_500), contenders: 3 }],
-            luck,
+            randomSeed,
           );
-        return calm(contenders, [{ at, type: "cut", who: 0, forMs, direction: kind, endsSession: false }], luck);
+        return scheduleWith(
+          contenders,
+          [{ at, type: "cut", who: 0, forMs, direction: kind, endsSession: false }],
+          randomSeed,
+        );
       }),
     violations: (simulation) => {
       const {
         violations,
-        roll: { runs },
+        recorder: { runs },
       } = simulation.run();
       return runs.length === 1 ? violations : [...violations, `the child ended at ${Math.round(runs[0].to)}`];
     },
@@ -177,30 +187,30 @@ export const PROPERTIES = {
     schedules: fc
       .tuple(
         fc.tuple(nomad, nomad),
-        settled,
+        settledTime,
         fc.integer({ min: TIMING.deadAfterMs + TIMING.renewEveryMs, max: 38_000 }),
         fc.boolean(),
         seed,
       )
-      .map(([contenders, at, forMs, silent, luck]) =>
-        calm(
+      .map(([contenders, at, forMs, silent, randomSeed]) =>
+        scheduleWith(
           contenders,
           [silent ? { at, type: "servers-away", forMs } : { at, type: "election", forMs, staleMs: 0, contenders: 0 }],
-          luck,
+          randomSeed,
         ),
       ),
     violations: (simulation) => {
       const {
         violations,
-        roll: { runs },
+        recorder: { runs },
       } = simulation.run();
       const back = simulation.returnedAt[0];
       const again = runs.find(({ from }) => from > back)?.from ?? Infinity;
-      return again - back <= RETURN_MS
+      return again - back <= RESTART_AFTER_OUTAGE_MS
         ? violations
         : [
             ...violations,
-            `a child runs again ${Math.round(again - back)} ms after Consul's return, more than ${RETURN_MS}`,
+            `a child runs again ${Math.round(again - back)} ms after Consul's return, more than ${RESTART_AFTER_OUTAGE_MS}`,
           ];
     },
   },
@@ -219,10 +229,12 @@ export const PROPERTIES = {
         seed,
         fc.constantFrom(0, 0.02),
       )
-      .map(([contenders, faults, luck, loss]) => calm(contenders, faults, luck, "nomad", { ...CALM, loss })),
+      .map(([contenders, faults, randomSeed, loss]) =>
+        scheduleWith(contenders, faults, randomSeed, "nomad", { ...NO_FAULTS, loss }),
+      ),
     violations: (simulation) => {
-      simulation.timeline.run(CALM_FROM_MS + 100_000);
-      return simulation.roll.overlaps.map((overlap) => told(overlap, "while it was being killed"));
+      simulation.timeline.run(FAULTS_END_MS + 100_000);
+      return simulation.recorder.overlaps.map((overlap) => formatOverlap(overlap, "while it was being killed"));
     },
   },
 } satisfies Record<string, Property>;
@@ -230,7 +242,7 @@ export const PROPERTIES = {
 export type PropertyName = keyof typeof PROPERTIES;
 
 /** Throws what the schedule violated, of the given kind. */
-export function hold(name: PropertyName, schedule: Schedule, defects: Defects, kind = /./): void {
+export function assertProperty(name: PropertyName, schedule: Schedule, defects: Defects, kind = /./): void {
   const violations = PROPERTIES[name]
     .violations(new Simulation(schedule, defects))
     .filter((violation) => kind.test(violation));

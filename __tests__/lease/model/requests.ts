@@ -1,12 +1,11 @@
 /** What the wrapper asks of Consul: each effect is answered by exactly one event, a failure when the time of a request is over. */
-import type { Answer, Owner, Request } from "./consul";
+import type { LeaseRequest, Outcome } from "../../../runtime/worker-lease/consul";
+import type { ConsulResponse, Owner, Request } from "./consul";
 import type { Network } from "./network";
-import type { Effect, News } from "./protocol-source";
 import { Timeline } from "./timeline";
 
-type Asked = Exclude<Effect, { type: "start" | "signal" | "kill" | "exit" }>;
-type Settle = (news: News) => void;
-type Send = (request: Request, then: (answer: Answer) => void) => void;
+type Settle = (outcome: Outcome) => void;
+type Send = (request: Request, then: (answer: ConsulResponse) => void) => void;
 
 export interface RequestParts {
   readonly timeline: Timeline;
@@ -16,16 +15,16 @@ export interface RequestParts {
   readonly trustsRenewalsUnder?: Owner;
   clock(): number;
   whenAwake(action: () => void): void;
-  answered(news: News): void;
+  answered(outcome: Outcome): void;
 }
 
 export class Requests {
   constructor(private readonly parts: RequestParts) {}
 
-  perform(effect: Asked): void {
+  perform(effect: LeaseRequest): void {
     switch (effect.type) {
       case "observe":
-        return this.ask({ type: "observe-failed" }, (settle, send) =>
+        return this.exchangeWithTimeout({ type: "observe-failed" }, (settle, send) =>
           send({ type: "read" }, (answer) => {
             if (answer.status === 200)
               settle({
@@ -39,7 +38,7 @@ export class Requests {
         );
       case "create-session": {
         const sentAt = this.parts.clock();
-        return this.ask({ type: "session-failed" }, (settle, send) =>
+        return this.exchangeWithTimeout({ type: "session-failed" }, (settle, send) =>
           send({ type: "create" }, (answer) => {
             if (answer.status === 200) settle({ type: "session-created", session: answer.session!, sentAt });
             else settle({ type: "session-failed" });
@@ -48,7 +47,7 @@ export class Requests {
       }
       case "acquire": {
         const { session, ownerIndex } = effect;
-        return this.ask({ type: "acquire-failed", session }, (settle, send) =>
+        return this.exchangeWithTimeout({ type: "acquire-failed", session }, (settle, send) =>
           send({ type: "acquire", session, ownerIndex }, ({ status }) =>
             settle({
               type: status === 200 ? "acquired" : status === 409 ? "acquire-refused" : "acquire-failed",
@@ -62,8 +61,8 @@ export class Requests {
       case "release":
       case "destroy": {
         const { type, session } = effect;
-        const failed: News = { type: type === "release" ? "release-failed" : "destroy-failed", session };
-        return this.ask(failed, (settle, send) =>
+        const failed: Outcome = { type: type === "release" ? "release-failed" : "destroy-failed", session };
+        return this.exchangeWithTimeout(failed, (settle, send) =>
           send({ type, session }, ({ status }) =>
             settle(status === 200 ? { type: type === "release" ? "released" : "destroyed", session } : failed),
           ),
@@ -74,10 +73,10 @@ export class Requests {
 
   private renew(session: string): void {
     const sentAt = this.parts.clock();
-    const lost: News = { type: "renew-lost", session };
-    const failed: News = { type: "renew-failed", session };
+    const lost: Outcome = { type: "renew-lost", session };
+    const failed: Outcome = { type: "renew-failed", session };
     const { trustsRenewalsUnder } = this.parts;
-    this.ask(failed, (settle, send) =>
+    this.exchangeWithTimeout(failed, (settle, send) =>
       send({ type: "renew", session }, ({ status }) => {
         if (status !== 200 && status !== 404) settle(failed);
         else if (trustsRenewalsUnder)
@@ -92,13 +91,13 @@ export class Requests {
     );
   }
 
-  private ask(failed: News, exchange: (settle: Settle, send: Send) => void): void {
+  private exchangeWithTimeout(failed: Outcome, exchange: (settle: Settle, send: Send) => void): void {
     const { timeline, network, timeoutMs, whenAwake, answered } = this.parts;
     let open = true;
-    const settle = (news: News) => {
+    const settle = (outcome: Outcome) => {
       if (!open) return;
       open = false;
-      answered(news);
+      answered(outcome);
     };
     exchange(settle, (request, then) => {
       let waits = true;

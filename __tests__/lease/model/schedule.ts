@@ -1,13 +1,13 @@
 /** Schedules: who contends, in which weather, and what goes wrong when. */
 import fc from "fast-check";
+import type { Effect } from "../../../runtime/worker-lease/protocol";
 import type { Owner } from "./consul";
 import type { ContenderSettings } from "./contender";
-import { CALM_MS, type Direction, type Weather } from "./network";
-import type { Effect } from "./protocol-source";
+import { MAX_LATENCY_MS, type Direction, type FaultRates } from "./network";
 import { DRIFT, KILL_MS } from "./timing";
 
 /** Faults happen before, and are over by then; what follows is calm. */
-export const CALM_FROM_MS = 60_000;
+export const FAULTS_END_MS = 60_000;
 
 /**
  * `who`: a contender's number; the runner, where there is one, for 0.
@@ -44,26 +44,26 @@ export type Fault = { readonly at: number } & (
   | { readonly type: "child-exit"; readonly who: number; readonly code: number }
 );
 
-/** A machine that stands still, and whose network is back `deafMs` after it. */
+/** A machine that stands still, and whose network is back `offlineMs` after it. */
 export interface Pause {
   readonly forMs: number;
-  readonly deafMs: number;
+  readonly offlineMs: number;
   readonly endsSession: boolean;
   /** No clock of the machine counts the time, as in a virtual machine that its host stopped. */
-  readonly unseen?: boolean;
+  readonly clockStops?: boolean;
 }
 
 export interface Schedule {
   readonly seed: number;
   readonly owner: Owner;
-  readonly weather: Weather;
+  readonly faultRates: FaultRates;
   readonly contenders: readonly (ContenderSettings & { readonly arrivesAt: number })[];
   readonly faults: readonly Fault[];
 }
 
-const at = fc.integer({ min: 0, max: CALM_FROM_MS - 1_000 });
+const at = fc.integer({ min: 0, max: FAULTS_END_MS - 1_000 });
 const who = fc.integer({ min: 0, max: 3 });
-const long = fc.integer({ min: 100, max: 40_000 });
+const longDuration = fc.integer({ min: 100, max: 40_000 });
 const owner = fc.constantFrom<Owner>("nomad", "legacy");
 
 const child = fc.record({
@@ -85,21 +85,21 @@ export const contender = (owners: fc.Arbitrary<Owner>) =>
     arrivesAt: fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 40_000 })),
   });
 
-const weather: fc.Arbitrary<Weather> = fc.record({
+const faultRates: fc.Arbitrary<FaultRates> = fc.record({
   loss: fc.constantFrom(0, 0, 0.02, 0.2),
   slow: fc.constantFrom(0, 0.02, 0.2),
   errors: fc.constantFrom(0, 0, 0.02, 0.2),
-  twice: fc.constantFrom(0, 0.05),
+  duplicates: fc.constantFrom(0, 0.05),
 });
 
-const is = <T extends Fault["type"]>(type: T) => fc.constant(type);
+const faultType = <T extends Fault["type"]>(type: T) => fc.constant(type);
 
-const frozen = {
-  forMs: long,
-  deafMs: fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 10_000 })),
+const pauseFields = {
+  forMs: longDuration,
+  offlineMs: fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 10_000 })),
   endsSession: fc.boolean(),
 };
-const pause = fc.record({ at, type: is("pause"), who, ...frozen });
+const pause = fc.record({ at, type: faultType("pause"), who, ...pauseFields });
 const effect = fc.oneof(
   { arbitrary: fc.constant<Effect["type"]>("renew"), weight: 2 },
   {
@@ -110,47 +110,47 @@ const effect = fc.oneof(
 /** Four ways of a message are what a renewal takes. */
 const afterMs = fc.oneof(
   { arbitrary: fc.constant(0), weight: 1 },
-  { arbitrary: fc.integer({ min: 1, max: 3 * CALM_MS }), weight: 2 },
+  { arbitrary: fc.integer({ min: 1, max: 3 * MAX_LATENCY_MS }), weight: 2 },
 );
-const pauseOn = fc.record({ at, type: is("pause-on"), who, effect, afterMs, ...frozen });
+const pauseOn = fc.record({ at, type: faultType("pause-on"), who, effect, afterMs, ...pauseFields });
 export const cut = fc.record({
   at,
-  type: is("cut"),
+  type: faultType("cut"),
   who,
-  forMs: long,
+  forMs: longDuration,
   direction: fc.constantFrom<Direction>("both", "there", "back"),
   endsSession: fc.boolean(),
 });
-const endSession = fc.record({ at, type: is("end-session") });
-export const deleteKey = fc.record({ at, type: is("delete-key") });
+const endSession = fc.record({ at, type: faultType("end-session") });
+export const deleteKey = fc.record({ at, type: faultType("delete-key") });
 /** Up to 12 s without a leader; the deposed one answers for its raft leader lease, 0.5 s times a multiplier of 5. */
 export const election = fc.record({
   at,
-  type: is("election"),
+  type: faultType("election"),
   forMs: fc.integer({ min: 0, max: 12_000 }),
   staleMs: fc.integer({ min: 0, max: 2_500 }),
   contenders: fc.integer({ min: 0, max: 15 }),
 });
-const serversAway = fc.record({ at, type: is("servers-away"), forMs: long });
-export const ownerChange = fc.record({ at, type: is("owner"), to: owner });
+const serversAway = fc.record({ at, type: faultType("servers-away"), forMs: longDuration });
+export const ownerChange = fc.record({ at, type: faultType("owner"), to: owner });
 /** While a contender asks for the lease, or has just got it. */
 const ownerChangeOn = fc.record({
   at,
-  type: is("owner-on"),
+  type: faultType("owner-on"),
   who,
   effect: fc.constantFrom<Effect["type"]>("create-session", "acquire", "start"),
   afterMs,
   to: owner,
 });
-export const stop = fc.record({ at, type: is("stop"), who });
-const crash = fc.record({ at, type: is("crash"), who });
-export const childExit = fc.record({ at, type: is("child-exit"), who, code: fc.constantFrom(0, 1, 137) });
+export const stop = fc.record({ at, type: faultType("stop"), who });
+const crash = fc.record({ at, type: faultType("crash"), who });
+export const childExit = fc.record({ at, type: faultType("child-exit"), who, code: fc.constantFrom(0, 1, 137) });
 
-const list = (...of: fc.Arbitrary<Fault>[]) => fc.array(fc.oneof(...of), { maxLength: 8 });
+const faultList = (...of: fc.Arbitrary<Fault>[]) => fc.array(fc.oneof(...of), { maxLength: 8 });
 /** Of every kind but the deletion of the key; in every other schedule it is above all the machines that stand still. */
-const everything = fc.oneof(
+const anyFaults = fc.oneof(
   {
-    arbitrary: list(
+    arbitrary: faultList(
       pause,
       pauseOn,
       cut,
@@ -165,7 +165,7 @@ const everything = fc.oneof(
     ),
     weight: 1,
   },
-  { arbitrary: list(pause, pauseOn, pauseOn, pauseOn, endSession), weight: 1 },
+  { arbitrary: faultList(pause, pauseOn, pauseOn, pauseOn, endSession), weight: 1 },
 );
 
 /** Two to four contenders, of which the first is Nomad's; up to eight faults of those given. */
@@ -176,7 +176,7 @@ export const schedules = (...of: fc.Arbitrary<Fault>[]): fc.Arbitrary<Schedule> 
       { arbitrary: fc.constant<Owner>("nomad"), weight: 3 },
       { arbitrary: fc.constant<Owner>("legacy"), weight: 1 },
     ),
-    weather,
+    faultRates,
     contenders: fc
       .tuple(
         contender(fc.constant("nomad")),
@@ -184,5 +184,5 @@ export const schedules = (...of: fc.Arbitrary<Fault>[]): fc.Arbitrary<Schedule> 
         fc.array(contender(owner), { maxLength: 2 }),
       )
       .map(([a, b, rest]) => [{ ...a, arrivesAt: 0 }, b, ...rest]),
-    faults: of.length > 0 ? list(...of) : everything,
+    faults: of.length > 0 ? faultList(...of) : anyFaults,
   });

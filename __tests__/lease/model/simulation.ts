@@ -2,22 +2,22 @@
 import type { Child } from "./child";
 import { Consul, type Owner } from "./consul";
 import { Contender, type ContenderSettings, type FenceKind } from "./contender";
-import { CALM_MS, Network } from "./network";
+import { MAX_LATENCY_MS, Network } from "./network";
 import type { Protocol } from "./protocol-source";
-import { CALM_FROM_MS, type Fault, type Pause, type Schedule } from "./schedule";
-import { Roll } from "./roll";
-import { Timeline, luck } from "./timeline";
+import { FAULTS_END_MS, type Fault, type Pause, type Schedule } from "./schedule";
+import { RunRecorder } from "./run-recorder";
+import { Timeline, seededRandom } from "./timeline";
 import { DRIFT, RESUME_MS, TICK_MS, TIMING } from "./timing";
 
 /** A few renewals: to see that the lease is free, to take it, and to be refused once while the lock-delay ends. */
-export const FEW_RENEWALS_MS = 4 * (TIMING.renewEveryMs + TICK_MS) + 10 * CALM_MS;
+export const FEW_RENEWALS_MS = 4 * (TIMING.renewEveryMs + TICK_MS) + 10 * MAX_LATENCY_MS;
 /** After the last fault: an unrenewed session ends, its lock-delay passes, a contender takes the lease; or the other side's child is drained. */
 export const RECOVERY_MS =
   Math.max(2 * TIMING.ttlMs + TIMING.lockDelayMs, TIMING.stopGraceMs + TIMING.deadAfterMs) +
   TIMING.requestTimeoutMs +
   FEW_RENEWALS_MS;
 /** A child outlives the change of the owner key by this at most. Its wrapper hears of the change before its deadline, then grants the grace of a stop. */
-export const OUTLIVES_OWNER_MS =
+export const OWNER_CHANGE_STOP_MS =
   TIMING.killAfterMs + TIMING.stopGraceMs + (TIMING.deadAfterMs - TIMING.killAfterMs) + TICK_MS;
 
 export interface Defects {
@@ -35,7 +35,7 @@ export class Simulation {
   readonly contenders: Contender[] = [];
   readonly networks: Network[] = [];
   readonly violations: string[] = [];
-  readonly roll: Roll;
+  readonly recorder: RunRecorder;
   readonly deletedAt: number[] = [];
   /** When Consul had a leader again. */
   readonly returnedAt: number[] = [];
@@ -62,25 +62,25 @@ export class Simulation {
       if (traits.owner !== this.consul.owner)
         this.violations.push(`${this.at()} ${name} got the lease, the owner is ${this.consul.owner}`);
     };
-    this.roll = new Roll(this.timeline, this.contenders, defects.fence === "none", (what) => this.log(what));
-    schedule.contenders.forEach((settings) => this.timeline.at(settings.arrivesAt, () => this.arrive(settings)));
-    for (const fault of schedule.faults) this.timeline.at(fault.at, () => this.inflict(fault));
+    this.recorder = new RunRecorder(this.timeline, this.contenders, defects.fence === "none", (what) => this.log(what));
+    schedule.contenders.forEach((settings) => this.timeline.at(settings.arrivesAt, () => this.addContender(settings)));
+    for (const fault of schedule.faults) this.timeline.at(fault.at, () => this.injectFault(fault));
   }
 
   private get calmFrom(): number {
-    return this.options.calmFrom ?? CALM_FROM_MS;
+    return this.options.calmFrom ?? FAULTS_END_MS;
   }
 
-  arrive(settings: ContenderSettings): void {
+  addContender(settings: ContenderSettings): void {
     const number = this.contenders.length;
     const { timeline } = this;
     const network = new Network(
       timeline,
       this.consul,
       number,
-      this.schedule.weather,
+      this.schedule.faultRates,
       this.calmFrom,
-      luck(this.schedule.seed, 2 * number),
+      seededRandom(this.schedule.seed, 2 * number),
     );
     this.networks.push(network);
     this.contenders.push(
@@ -88,10 +88,10 @@ export class Simulation {
         timeline,
         network,
         protocol: this.defects.protocol,
-        luck: luck(this.schedule.seed, 2 * number + 1),
+        random: seededRandom(this.schedule.seed, 2 * number + 1),
         trustsRenewals: this.defects.trustsRenewals,
         fence: this.defects.fence ?? "works",
-        changed: () => this.roll.call(),
+        changed: () => this.recorder.record(),
         exited: () => this.timeline.now >= this.calmFrom && this.supervise(),
         violated: (what) => this.violations.push(`${this.at()} ${what}`),
         log: (what) => this.log(what),
@@ -106,17 +106,19 @@ export class Simulation {
     this.supervise();
     const { owner } = this.consul;
     this.timeline.run(this.calmFrom + RECOVERY_MS * (1 + DRIFT));
-    const { roll } = this;
-    const [only] = roll.running;
-    if (roll.running.length !== 1)
-      this.violations.push(`${this.at()} ${roll.running.length} children run ${RECOVERY_MS} ms after the last fault`);
+    const { recorder } = this;
+    const [only] = recorder.running;
+    if (recorder.running.length !== 1)
+      this.violations.push(
+        `${this.at()} ${recorder.running.length} children run ${RECOVERY_MS} ms after the last fault`,
+      );
     else if (only.traits.owner !== owner)
       this.violations.push(`${this.at()} a child of ${only.name} runs, the owner is ${owner}`);
     this.timeline.run(this.timeline.now + 15_000);
-    if (roll.running.length !== 1 || roll.running[0] !== only)
+    if (recorder.running.length !== 1 || recorder.running[0] !== only)
       this.violations.push(`${this.at()} the worker was disturbed without a fault`);
-    roll.call();
-    for (const { from, to, who, excused } of roll.overlaps)
+    recorder.record();
+    for (const { from, to, who, excused } of recorder.overlaps)
       if (!excused)
         this.violations.push(
           `${who.map(({ name }) => name).join(" and ")} ran at once for ${Math.round(to - from)} ms from ${Math.round(from)}`,
@@ -129,11 +131,11 @@ export class Simulation {
     const { owner } = this.consul;
     if (
       this.contenders.some(
-        (contender) => !contender.gone && contender.traits.owner === owner && !contender.traits.cannotStart,
+        (contender) => !contender.terminated && contender.traits.owner === owner && !contender.traits.cannotStart,
       )
     )
       return;
-    this.arrive({
+    this.addContender({
       owner,
       rate: 1,
       cannotStart: false,
@@ -142,10 +144,10 @@ export class Simulation {
   }
 
   private target(who: number): Contender | undefined {
-    return (who === 0 && this.roll.running[0]) || this.contenders[who % Math.max(1, this.contenders.length)];
+    return (who === 0 && this.recorder.running[0]) || this.contenders[who % Math.max(1, this.contenders.length)];
   }
 
-  private inflict(fault: Fault): void {
+  private injectFault(fault: Fault): void {
     this.log(() => JSON.stringify(fault));
     const remaining = this.calmFrom - this.timeline.now;
     const target = "who" in fault ? this.target(fault.who) : undefined;
@@ -154,7 +156,7 @@ export class Simulation {
       case "pause":
         return target && this.pause(target, fault);
       case "pause-on":
-        return target?.when(fault.effect, fault.afterMs, () => this.pause(target, fault));
+        return target?.onNextEffect(fault.effect, fault.afterMs, () => this.pause(target, fault));
       case "cut":
         if (target) this.networks[this.contenders.indexOf(target)].cut(forMs, fault.direction);
         if (fault.endsSession) this.consul.endHolder();
@@ -176,7 +178,7 @@ export class Simulation {
       case "owner":
         return this.changeOwner(fault.to);
       case "owner-on":
-        return target?.when(
+        return target?.onNextEffect(
           fault.effect,
           fault.afterMs,
           () => this.timeline.now < this.calmFrom && this.changeOwner(fault.to),
@@ -190,14 +192,14 @@ export class Simulation {
     }
   }
 
-  private pause(contender: Contender, { forMs, deafMs, endsSession, unseen }: Pause): void {
+  private pause(contender: Contender, { forMs, offlineMs, endsSession, clockStops }: Pause): void {
     const ms = Math.min(forMs, this.calmFrom - this.timeline.now);
     if (ms <= 0) return;
-    contender.pause(ms, unseen);
-    this.timeline.after(ms, () => this.networks[this.contenders.indexOf(contender)].cut(deafMs, "both"));
+    contender.pause(ms, clockStops);
+    this.timeline.after(ms, () => this.networks[this.contenders.indexOf(contender)].cut(offlineMs, "both"));
     // What it asked before may still be answered, to be read when it is awake again.
     if (endsSession)
-      this.timeline.at(Math.min(this.timeline.now + 4 * CALM_MS, this.calmFrom), () => this.consul.endHolder());
+      this.timeline.at(Math.min(this.timeline.now + 4 * MAX_LATENCY_MS, this.calmFrom), () => this.consul.endHolder());
   }
 
   private changeOwner(to: Owner): void {
@@ -208,7 +210,7 @@ export class Simulation {
     this.log(() => `the owner is ${to}`);
     for (const { child, name, traits } of this.contenders)
       if (child.alive && traits.owner === before)
-        this.watchDrain(name, child, OUTLIVES_OWNER_MS * (1 + DRIFT) + child.frozenForMs);
+        this.watchDrain(name, child, OWNER_CHANGE_STOP_MS * (1 + DRIFT) + child.frozenForMs);
   }
 
   private watchDrain(name: string, child: Child, ms: number): void {

@@ -5,19 +5,19 @@ interface Entry {
   readonly action: () => void;
 }
 
-const before = (a: Entry, b: Entry) => a.at < b.at || (a.at === b.at && a.order < b.order);
+const isEarlier = (a: Entry, b: Entry) => a.at < b.at || (a.at === b.at && a.order < b.order);
 
 export class Timeline {
   now = 0;
-  private made = 0;
+  private entryCount = 0;
   /** A binary heap: the parent of i is at (i - 1) >> 1. */
   private readonly heap: Entry[] = [];
 
   at(at: number, action: () => void): void {
-    const entry = { at: Math.max(at, this.now), order: this.made++, action };
+    const entry = { at: Math.max(at, this.now), order: this.entryCount++, action };
     let i = this.heap.length;
     this.heap.push(entry);
-    for (let parent = (i - 1) >> 1; i > 0 && before(entry, this.heap[parent]); i = parent, parent = (i - 1) >> 1)
+    for (let parent = (i - 1) >> 1; i > 0 && isEarlier(entry, this.heap[parent]); i = parent, parent = (i - 1) >> 1)
       this.heap[i] = this.heap[parent];
     this.heap[i] = entry;
   }
@@ -42,8 +42,8 @@ export class Timeline {
     if (size === 0) return first;
     let i = 0;
     for (let child = 1; child < size; child = 2 * i + 1) {
-      if (child + 1 < size && before(this.heap[child + 1], this.heap[child])) child += 1;
-      if (!before(this.heap[child], last)) break;
+      if (child + 1 < size && isEarlier(this.heap[child + 1], this.heap[child])) child += 1;
+      if (!isEarlier(this.heap[child], last)) break;
       this.heap[i] = this.heap[child];
       i = child;
     }
@@ -53,7 +53,7 @@ export class Timeline {
 }
 
 /** Numbers in [0, 1) that follow from the seed and the stream's number alone: a schedule with a fault less keeps the luck of the others. */
-export function luck(seed: number, stream: number): () => number {
+export function seededRandom(seed: number, stream: number): () => number {
   let a = (seed ^ Math.imul(stream + 1, 0x9e3779b1)) >>> 0;
   return () => {
     a = (a + 0x6d2b79f5) >>> 0;

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
-import { program } from "./program";
+import { suspendAwareClock, estimatedBootClock } from "../../../runtime/worker-lease/clock";
 
 /** A machine whose two clocks are set by hand, in milliseconds; the time since boot has hundredths of a second. */
 function machine(boot = true) {
   let monotonic = 5_000;
   let suspended = 70_000;
-  const clock = program.suspendAwareClock({
+  const clock = suspendAwareClock({
     monotonic: () => monotonic,
     boot: () => (boot ? Math.floor((monotonic + suspended) / 10) * 10 : undefined),
   });
@@ -58,9 +58,9 @@ test("where the system does not tell the time since boot, the monotonic clock se
 
 test("without /proc, a leap of the wall clock counts as a suspend, even after the clock was set back", () => {
   let [monotonic, wall] = [5_000, 1_700_000_000_000];
-  const clock = program.suspendAwareClock({
+  const clock = suspendAwareClock({
     monotonic: () => monotonic,
-    boot: program.wallClockGaps({ monotonic: () => monotonic, wall: () => wall }),
+    boot: estimatedBootClock({ monotonic: () => monotonic, wall: () => wall }),
   });
   const after = (awake: number, leap: number): number => {
     monotonic += awake;
@@ -75,7 +75,7 @@ const linux = process.platform === "linux";
   `on this machine it keeps pace with the time since boot${linux ? "" : " (not run: no /proc/uptime)"}`,
   async () => {
     const uptime = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;
-    const clock = program.suspendAwareClock();
+    const clock = suspendAwareClock();
     const [startedAt, start] = [uptime(), clock()];
     await new Promise((resolve) => setTimeout(resolve, 300));
     const wall = Date.now;

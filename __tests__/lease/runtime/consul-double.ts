@@ -48,7 +48,7 @@ export class ConsulDouble {
   readonly sessions = new Map<string, Session>();
   readonly tokens = new Set(["token-of-the-test"]);
   /** Tokens that may do nothing. */
-  readonly powerless = new Set<string>();
+  readonly tokensWithoutRights = new Set<string>();
   readonly nodes = new Set(["server-1"]);
   /** Every change of the lease's holder, for the tests to compare with who ran. */
   readonly holders: { readonly at: number; readonly session: string | undefined; readonly how: string }[] = [];
@@ -94,7 +94,7 @@ export class ConsulDouble {
   }
 
   /** A new leader counts every session's time from the beginning. */
-  elected(): void {
+  electLeader(): void {
     this.leaderless = false;
     for (const session of this.sessions.values()) session.endsAt = performance.now() + (2 * session.ttlMs) / this.speed;
   }
@@ -123,7 +123,7 @@ export class ConsulDouble {
     if (this.leaderless) return { status: 500, body: "No cluster leader" };
     this.expire();
     if (token === undefined || !this.tokens.has(token)) return { status: 403, body: "ACL not found" };
-    const may = !this.powerless.has(token);
+    const may = !this.tokensWithoutRights.has(token);
     if (path === "/v1/session/create") return this.create(JSON.parse(body) as Record<string, unknown>, may);
     const [, verb, id] = /^\/v1\/session\/(renew|destroy)\/(.+)$/.exec(path) ?? [];
     if (verb && !may)
@@ -171,7 +171,7 @@ export class ConsulDouble {
     if (!may && read) return { status: 200, body: { Results: [], Errors: null } };
     const errors = operations.flatMap((operation, OpIndex) => {
       const What = may
-        ? this.complaint(operation)
+        ? this.operationError(operation)
         : `Permission denied: token lacks permission 'key:write' on "${operation.Key}"`;
       return What === undefined ? [] : [{ OpIndex, What }];
     });
@@ -182,7 +182,7 @@ export class ConsulDouble {
     };
   }
 
-  private complaint({ Verb, Key, Session, Index }: Operation): string | undefined {
+  private operationError({ Verb, Key, Session, Index }: Operation): string | undefined {
     const entry = this.entries.get(Key);
     if (Verb === "get-or-empty") return undefined;
     if (Verb === "check-index")
@@ -231,7 +231,7 @@ export class Endpoint {
   }
 
   async open(): Promise<void> {
-    const server = createServer((req, res) => this.take(req, res));
+    const server = createServer((req, res) => this.handleRequest(req, res));
     await new Promise<void>((resolve) => server.listen(this.port, "127.0.0.1", resolve));
     this.port = (server.address() as AddressInfo).port;
     this.server = server;
@@ -246,7 +246,7 @@ export class Endpoint {
     await new Promise((resolve) => server.close(resolve));
   }
 
-  private take(req: IncomingMessage, res: ServerResponse): void {
+  private handleRequest(req: IncomingMessage, res: ServerResponse): void {
     let body = "";
     req.on("data", (chunk) => (body += chunk));
     req.on("end", () => {

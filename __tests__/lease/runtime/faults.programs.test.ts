@@ -4,46 +4,56 @@ import { closeSync, constants, openSync } from "node:fs";
 import { join } from "node:path";
 import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { ConsulDouble, type Endpoint, LEASE_KEY } from "./consul-double";
-import { pause, planted, QUICK, sinceBoot, SPEED, Stage, until, type Wrapper, type WrapperOptions } from "./wrapper";
+import {
+  pause,
+  plantDefect,
+  FAST_TIMING,
+  readUptimeMs,
+  SPEED,
+  Testbed,
+  until,
+  type Wrapper,
+  type WrapperOptions,
+} from "./wrapper";
 
 /** From a deadline to the last tick: the loop's own tick, the kill, and a busy machine. */
 const SLACK_MS = 350;
 /** Longer than a worker may run on without a renewal. */
-const PAST_DEADLINE_MS = QUICK.killAfterMs + 1_000;
+const PAST_DEADLINE_MS = FAST_TIMING.killAfterMs + 1_000;
 
 let consul: ConsulDouble;
 let agent: Endpoint;
 let server: Endpoint;
-let stage: Stage;
+let testbed: Testbed;
 beforeEach(async () => {
   consul = new ConsulDouble(SPEED);
   agent = await consul.listen();
   server = await consul.listen();
-  stage = new Stage();
+  testbed = new Testbed();
 });
 afterEach(async () => {
-  await stage.end();
+  await testbed.end();
   await consul.close();
 });
 
 describeOnLinux("the lease's program among faults", "user namespaces", () => {
   describeEachRuntime((runtime) => {
     async function running(options: Partial<WrapperOptions> = {}): Promise<Wrapper> {
-      const w = stage.wrapper({ runtime, endpoints: [agent, server], ...options });
-      await w.reaches("active");
+      const w = testbed.wrapper({ runtime, endpoints: [agent, server], ...options });
+      await w.waitForPhase("active");
       await until(
-        () => stage.runs().length > 0,
+        () => testbed.runs().length > 0,
         () => "a tick",
       );
       return w;
     }
 
     /** One worker, which has been running all the time and still does. */
-    async function undisturbed(w: Wrapper): Promise<void> {
-      const before = stage.runs();
+    async function expectUndisturbed(w: Wrapper): Promise<void> {
+      const before = testbed.runs();
       await pause(200);
-      expect(stage.runs()).toHaveLength(1);
-      expect(stage.runs()[0].last).toBeGreaterThan(before[0].last);
+      expect(testbed.runs()).toHaveLength(1);
+      expect(testbed.runs()[0].last).toBeGreaterThan(before[0].last);
       expect(w.phases()).toEqual(["acquiring", "active"]);
     }
 
@@ -84,7 +94,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         const w = await running();
         await fail();
         await pause(PAST_DEADLINE_MS);
-        await undisturbed(w);
+        await expectUndisturbed(w);
         expect(w.output).toContain(said);
       });
 
@@ -94,16 +104,16 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         await pause(500);
         await agent.open();
         await pause(PAST_DEADLINE_MS);
-        await undisturbed(w);
+        await expectUndisturbed(w);
       });
 
       test("when there is no leader for a while", async () => {
         const w = await running();
         consul.leaderless = true;
         await pause(1_200);
-        consul.elected();
+        consul.electLeader();
         await pause(PAST_DEADLINE_MS);
-        await undisturbed(w);
+        await expectUndisturbed(w);
         expect(w.lines.map(({ event }) => event)).toEqual(expect.arrayContaining(["consul-fails", "consul-answers"]));
       });
 
@@ -115,30 +125,30 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
           () => w.line("consul-refuses") !== undefined,
           () => "the refusal",
         );
-        stage.token("token-of-tomorrow");
+        testbed.writeToken("token-of-tomorrow");
         await pause(PAST_DEADLINE_MS);
-        await undisturbed(w);
+        await expectUndisturbed(w);
         expect(w.output).not.toMatch(/token-of/);
       });
 
       test("when the token loses its rights and gets them back in time, though Consul then answers as if there were no key", async () => {
         const w = await running();
-        consul.powerless.add("token-of-the-test");
+        consul.tokensWithoutRights.add("token-of-the-test");
         await pause(1_000);
-        consul.powerless.clear();
+        consul.tokensWithoutRights.clear();
         await pause(PAST_DEADLINE_MS);
-        await undisturbed(w);
+        await expectUndisturbed(w);
       });
     });
 
     describe("the worker is dead before its deadline", () => {
       /** Everything about the last renewal that Consul answered well, and the last tick after it. */
-      async function lost(w: Wrapper, fail: () => void | Promise<void>): Promise<number> {
-        const cut = sinceBoot();
+      async function measureRunAfterFault(w: Wrapper, fail: () => void | Promise<void>): Promise<number> {
+        const cut = readUptimeMs();
         await fail();
-        await w.reaches("killing");
-        await w.reaches("standby");
-        return stage.runs()[0].last - cut;
+        await w.waitForPhase("killing");
+        await w.waitForPhase("standby");
+        return testbed.runs()[0].last - cut;
       }
 
       test.each<[string, () => void | Promise<unknown>]>([
@@ -154,76 +164,76 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         ],
         ["the token is refused", () => void consul.tokens.clear()],
       ])("when %s; it is asked to end first, and the program goes on", async (_, fail) => {
-        const w = await running({ command: stage.worker("", "trap '' TERM") });
-        const ran = await lost(w, async () => void (await fail()));
-        expect(ran).toBeLessThan(QUICK.killAfterMs + SLACK_MS);
+        const w = await running({ command: testbed.worker("", "trap '' TERM") });
+        const ran = await measureRunAfterFault(w, async () => void (await fail()));
+        expect(ran).toBeLessThan(FAST_TIMING.killAfterMs + SLACK_MS);
         expect(w.phases().slice(2, 4)).toEqual(["draining", "killing"]);
         expect(JSON.parse((await w.get("/healthz")).text)).toMatchObject({ status: "ok" });
       });
 
       test("when the key is deleted: at once, since nothing holds back the next one", async () => {
         const w = await running();
-        const ran = await lost(w, () => consul.delete(LEASE_KEY));
-        expect(ran).toBeLessThan(QUICK.renewEveryMs + SLACK_MS);
+        const ran = await measureRunAfterFault(w, () => consul.delete(LEASE_KEY));
+        expect(ran).toBeLessThan(FAST_TIMING.renewEveryMs + SLACK_MS);
         expect(w.phases()[2]).toBe("killing");
       });
 
       test("when the session is destroyed", async () => {
         const w = await running();
-        const ran = await lost(w, () => consul.end(String(consul.holder()), "destroyed"));
-        expect(ran).toBeLessThan(QUICK.renewEveryMs + SLACK_MS);
+        const ran = await measureRunAfterFault(w, () => consul.end(String(consul.holder()), "destroyed"));
+        expect(ran).toBeLessThan(FAST_TIMING.renewEveryMs + SLACK_MS);
       });
     });
 
     test("after a cut that outlasted the deadline, and not the session, the worker runs again within a second or so", async () => {
       const w = await running();
       for (const endpoint of [agent, server]) endpoint.fault = () => "silent";
-      await w.reaches("standby");
+      await w.waitForPhase("standby");
       const healed = performance.now();
       for (const endpoint of [agent, server]) endpoint.fault = undefined;
-      await w.reaches("active", 2);
+      await w.waitForPhase("active", 2);
       // Not the 3 s to 8 s that its own session and the lock-delay would take.
       expect(performance.now() - healed).toBeLessThan(2_000);
       await until(
-        () => stage.runs().length === 2,
+        () => testbed.runs().length === 2,
         () => "a second run",
       );
-      expect(stage.oneByOne()).toEqual(["a", "a"]);
+      expect(testbed.assertSequentialRuns()).toEqual(["a", "a"]);
     });
 
     describe("nobody reads the log any more", () => {
       /** Cuts Consul off when the log's pipe is full. @returns how long the worker ran on, in milliseconds */
-      async function ranOn(program?: (text: string) => string): Promise<number> {
-        const path = join(stage.path, "log");
+      async function measureRunWithFullLog(program?: (text: string) => string): Promise<number> {
+        const path = join(testbed.path, "log");
         expect(spawnSync("mkfifo", [path]).status).toBe(0);
         const reader = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
         const stdout = openSync(path, constants.O_WRONLY);
-        const filling = stage.worker("", "head -c 100000 /dev/zero & trap '' TERM");
-        const w = stage.wrapper({ runtime, endpoints: [agent, server], stdout, command: filling, program });
+        const filling = testbed.worker("", "head -c 100000 /dev/zero & trap '' TERM");
+        const w = testbed.wrapper({ runtime, endpoints: [agent, server], stdout, command: filling, program });
         await until(
-          () => stage.runs().length > 0,
+          () => testbed.runs().length > 0,
           () => "a tick",
         );
         await pause(500);
-        const cut = sinceBoot();
+        const cut = readUptimeMs();
         for (const endpoint of [agent, server]) endpoint.fault = () => ({ status: 500 });
         await pause(2 * PAST_DEADLINE_MS);
-        const [{ last }] = stage.runs();
+        const [{ last }] = testbed.runs();
         await w.kill();
         for (const fd of [reader, stdout]) closeSync(fd);
         return last - cut;
       }
 
       test("the deadline is kept all the same", async () => {
-        const ran = await ranOn();
+        const ran = await measureRunWithFullLog();
         expect(ran).toBeGreaterThan(1_000);
-        expect(ran).toBeLessThan(QUICK.killAfterMs + SLACK_MS);
+        expect(ran).toBeLessThan(FAST_TIMING.killAfterMs + SLACK_MS);
       });
 
       test("planted: a program that waits for the log's reader does not keep it", async () => {
-        expect(await ranOn(planted("this.kind = kindOf(fd);", 'this.kind = "other";'))).toBeGreaterThan(
-          PAST_DEADLINE_MS,
-        );
+        expect(
+          await measureRunWithFullLog(plantDefect("this.kind = descriptorKind(fd);", 'this.kind = "other";')),
+        ).toBeGreaterThan(PAST_DEADLINE_MS);
       });
     });
   });

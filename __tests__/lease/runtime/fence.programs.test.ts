@@ -5,12 +5,12 @@ import { BUN, describeEachRuntime, describeOnLinux } from "../containment/progra
 import { ConsulDouble, type Endpoint } from "./consul-double";
 import {
   pause,
-  planted,
-  QUICK,
+  plantDefect,
+  FAST_TIMING,
   signalAll,
-  sinceBoot,
+  readUptimeMs,
   SPEED,
-  Stage,
+  Testbed,
   until,
   type Wrapper,
   type WrapperOptions,
@@ -22,26 +22,26 @@ const FENCED = { fence: "kernel-timer" } as const;
 
 let consul: ConsulDouble;
 let agent: Endpoint;
-let stage: Stage;
+let testbed: Testbed;
 beforeEach(async () => {
   consul = new ConsulDouble(SPEED);
   agent = await consul.listen();
-  stage = new Stage();
+  testbed = new Testbed();
 });
 afterEach(async () => {
-  await stage.end();
+  await testbed.end();
   await consul.close();
 });
 
 /** A worker on Bun that ticks every 20 ms or so. @param body runs first */
 function bunWorker(body = ""): string[] {
-  const file = join(stage.path, "worker.mjs");
+  const file = join(testbed.path, "worker.mjs");
   writeFileSync(
     file,
     `
     import { appendFileSync, readFileSync } from "node:fs";
     const run = crypto.randomUUID();
-    const tick = () => appendFileSync(${JSON.stringify(join(stage.path, "ticks"))}, \`\${process.env.NAME} \${run} \${readFileSync("/proc/uptime", "utf8").split(" ")[0]}\\n\`);
+    const tick = () => appendFileSync(${JSON.stringify(join(testbed.path, "ticks"))}, \`\${process.env.NAME} \${run} \${readFileSync("/proc/uptime", "utf8").split(" ")[0]}\\n\`);
     process.on("SIGTERM", () => process.exit(7));
     tick();
     setInterval(tick, 20);
@@ -50,14 +50,14 @@ function bunWorker(body = ""): string[] {
   return [BUN!, "run", file];
 }
 
-const inBun = BUN
+const describeWithBun = BUN
   ? describeOnLinux
   : (name: string, _: string, body: () => void) => describe.skip(`${name} (skipped: bun is not on PATH)`, body);
 
-inBun("the fence", "user namespaces", () => {
+describeWithBun("the fence", "user namespaces", () => {
   describeEachRuntime((runtime) => {
     async function running(options: Partial<WrapperOptions> = {}): Promise<Wrapper> {
-      const w = stage.wrapper({
+      const w = testbed.wrapper({
         runtime,
         endpoints: [agent],
         settings: FENCED,
@@ -65,7 +65,7 @@ inBun("the fence", "user namespaces", () => {
         command: options.command ?? bunWorker(),
       });
       await until(
-        () => stage.runs().length > 0,
+        () => testbed.runs().length > 0,
         () => `a tick; it said\n${w.output}`,
       );
       return w;
@@ -77,7 +77,7 @@ inBun("the fence", "user namespaces", () => {
         readonly childPid: number;
       };
     /** Everyone below the program, which stays awake or asleep by itself. */
-    const below = (w: Wrapper) => w.family().filter((pid) => pid !== w.pid);
+    const descendants = (w: Wrapper) => w.processTree().filter((pid) => pid !== w.pid);
 
     test("is armed before the worker's first line", async () => {
       const w = await running();
@@ -88,72 +88,74 @@ inBun("the fence", "user namespaces", () => {
 
     test("a machine that stood still past the lease wakes no worker, though the lease program sleeps on; then one runs again", async () => {
       const w = await running();
-      const frozenAt = sinceBoot();
-      signalAll([w.pid, ...below(w)], "SIGSTOP");
-      await pause(QUICK.killAfterMs + 1_000);
-      signalAll(below(w), "SIGCONT");
+      const frozenAt = readUptimeMs();
+      signalAll([w.pid, ...descendants(w)], "SIGSTOP");
+      await pause(FAST_TIMING.killAfterMs + 1_000);
+      signalAll(descendants(w), "SIGCONT");
       await pause(1_000);
-      expect(stage.runs()).toHaveLength(1);
-      expect(stage.runs()[0].last).toBeLessThanOrEqual(frozenAt + SLACK_MS);
+      expect(testbed.runs()).toHaveLength(1);
+      expect(testbed.runs()[0].last).toBeLessThanOrEqual(frozenAt + SLACK_MS);
       w.signal("SIGCONT");
       await until(
-        () => stage.runs().length === 2,
+        () => testbed.runs().length === 2,
         () => `another run; it said\n${w.output}`,
       );
-      expect(stage.oneByOne()).toEqual(["a", "a"]);
+      expect(testbed.assertSequentialRuns()).toEqual(["a", "a"]);
       expect(w.process.exitCode).toBeNull();
     });
 
     test("planted: without it the worker that wakes first goes on", async () => {
       const w = await running({ settings: { fence: "none" } });
-      const frozenAt = sinceBoot();
-      signalAll([w.pid, ...below(w)], "SIGSTOP");
-      await pause(QUICK.killAfterMs + 1_000);
-      signalAll(below(w), "SIGCONT");
+      const frozenAt = readUptimeMs();
+      signalAll([w.pid, ...descendants(w)], "SIGSTOP");
+      await pause(FAST_TIMING.killAfterMs + 1_000);
+      signalAll(descendants(w), "SIGCONT");
       await until(
-        () => stage.runs()[0].last > frozenAt + QUICK.killAfterMs,
+        () => testbed.runs()[0].last > frozenAt + FAST_TIMING.killAfterMs,
         () => "a tick past the deadline",
       );
     });
 
     test("planted: a timer that a stopped program's clock would keep waiting is found out", async () => {
-      const w = await running({ program: planted("CLOCK_BOOTTIME = 7", "CLOCK_BOOTTIME = 2") });
+      const w = await running({ program: plantDefect("CLOCK_BOOTTIME = 7", "CLOCK_BOOTTIME = 2") });
       // CLOCK_PROCESS_CPUTIME_ID stands still with the process.
-      const frozenAt = sinceBoot();
-      signalAll([w.pid, ...below(w)], "SIGSTOP");
-      await pause(QUICK.killAfterMs + 1_000);
-      signalAll(below(w), "SIGCONT");
+      const frozenAt = readUptimeMs();
+      signalAll([w.pid, ...descendants(w)], "SIGSTOP");
+      await pause(FAST_TIMING.killAfterMs + 1_000);
+      signalAll(descendants(w), "SIGCONT");
       await until(
-        () => stage.runs()[0].last > frozenAt + QUICK.killAfterMs,
+        () => testbed.runs()[0].last > frozenAt + FAST_TIMING.killAfterMs,
         () => "a tick past the deadline",
       );
     });
 
     test("a lease program that hangs alone loses its worker at the deadline, to the tick", async () => {
       const w = await running();
-      await pause(QUICK.renewEveryMs * 2);
-      const hungAt = sinceBoot();
+      await pause(FAST_TIMING.renewEveryMs * 2);
+      const hungAt = readUptimeMs();
       w.signal("SIGSTOP");
-      await pause(QUICK.killAfterMs + 1_000);
-      const [run] = stage.runs();
-      expect(run.last).toBeLessThanOrEqual(hungAt + QUICK.killAfterMs + SLACK_MS);
-      expect(run.last).toBeGreaterThan(hungAt + QUICK.killAfterMs - 2 * QUICK.renewEveryMs - QUICK.requestTimeoutMs);
+      await pause(FAST_TIMING.killAfterMs + 1_000);
+      const [run] = testbed.runs();
+      expect(run.last).toBeLessThanOrEqual(hungAt + FAST_TIMING.killAfterMs + SLACK_MS);
+      expect(run.last).toBeGreaterThan(
+        hungAt + FAST_TIMING.killAfterMs - 2 * FAST_TIMING.renewEveryMs - FAST_TIMING.requestTimeoutMs,
+      );
     });
 
     test("a worker that computes for longer than a lease lasts is not ended", async () => {
       const w = await running({
         command: bunWorker(
-          `const end = performance.now() + ${QUICK.killAfterMs * 2}; while (performance.now() < end); tick();`,
+          `const end = performance.now() + ${FAST_TIMING.killAfterMs * 2}; while (performance.now() < end); tick();`,
         ),
       });
-      await pause(QUICK.killAfterMs * 2 + 1_000);
+      await pause(FAST_TIMING.killAfterMs * 2 + 1_000);
       expect(await state(w)).toMatchObject({ phase: "active", fence: "armed" });
-      expect(stage.runs()).toHaveLength(1);
+      expect(testbed.runs()).toHaveLength(1);
       expect(w.phases()).toEqual(["acquiring", "active"]);
     });
 
     test("code and signals pass through, and what the worker starts knows nothing of it", async () => {
-      const seen = join(stage.path, "seen");
+      const seen = join(testbed.path, "seen");
       const w = await running({
         command: bunWorker(`
         const { spawnSync } = await import("node:child_process");
@@ -183,11 +185,11 @@ inBun("the fence", "user namespaces", () => {
     });
 
     test("a worker that does not load it is not left to run", async () => {
-      const w = stage.wrapper({
+      const w = testbed.wrapper({
         runtime,
         endpoints: [agent],
         settings: FENCED,
-        program: planted("ARMED_WITHIN_MS = 3e4", "ARMED_WITHIN_MS = 500"),
+        program: plantDefect("ARMING_TIMEOUT_MS = 3e4", "ARMING_TIMEOUT_MS = 500"),
       });
       expect(await w.ended).toBe(126);
       expect(w.line("start-failed")?.message).toContain("Bun 1.2.21 and later do");

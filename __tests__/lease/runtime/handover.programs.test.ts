@@ -1,45 +1,45 @@
 /** Two programs, one lease: from what the workers wrote, never two at once, and how long there was none. */
 import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { ConsulDouble, type Endpoint, LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { pause, QUICK, signalAll, sinceBoot, SPEED, Stage, until, type Wrapper } from "./wrapper";
+import { pause, FAST_TIMING, signalAll, readUptimeMs, SPEED, Testbed, until, type Wrapper } from "./wrapper";
 
 /** A look in standby, three requests, and the start of a worker on a busy machine. */
-const HAND_OVER_MS = QUICK.renewEveryMs + 1_000;
+const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_000;
 /** The session's end after the last renewal, at twice its TTL, and the lock-delay. */
-const TAKE_OVER_MS = (2 * QUICK.ttlMs + QUICK.lockDelayMs) / SPEED;
+const TAKE_OVER_MS = (2 * FAST_TIMING.ttlMs + FAST_TIMING.lockDelayMs) / SPEED;
 
 let consul: ConsulDouble;
 let agent: Endpoint;
-let stage: Stage;
+let testbed: Testbed;
 beforeEach(async () => {
   consul = new ConsulDouble(SPEED);
   agent = await consul.listen();
-  stage = new Stage();
+  testbed = new Testbed();
 });
 afterEach(async () => {
-  await stage.end();
+  await testbed.end();
   await consul.close();
 });
 
 /** Between the end of one worker and the start of the next, in milliseconds. */
 const gaps = () =>
-  stage
+  testbed
     .runs()
     .slice(1)
-    .map((run, i) => run.first - stage.runs()[i].last);
-const runsOf = (name: string) => stage.runs().filter((run) => run.name === name);
+    .map((run, i) => run.first - testbed.runs()[i].last);
+const runsOf = (name: string) => testbed.runs().filter((run) => run.name === name);
 
 describeOnLinux("two of the lease's programs", "user namespaces", () => {
   describeEachRuntime((runtime) => {
     /** `a` runs, `b` stands by. */
     async function pair({ command }: { command?: string[] } = {}): Promise<{ a: Wrapper; b: Wrapper }> {
-      const a = stage.wrapper({ runtime, endpoints: [agent], name: "a", command });
-      await a.reaches("active");
+      const a = testbed.wrapper({ runtime, endpoints: [agent], name: "a", command });
+      await a.waitForPhase("active");
       await until(
         () => runsOf("a").length === 1,
         () => "a tick of a",
       );
-      const b = stage.wrapper({ runtime, endpoints: [agent], name: "b" });
+      const b = testbed.wrapper({ runtime, endpoints: [agent], name: "b" });
       await until(
         () => b.line("started") !== undefined,
         () => "b",
@@ -49,39 +49,39 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       return { a, b };
     }
 
-    const taken = (name: string, times = 1) =>
+    const waitForWorker = (name: string, times = 1) =>
       until(
         () => runsOf(name).length === times,
-        () => `a worker of ${name}; there were ${JSON.stringify(stage.runs())}`,
+        () => `a worker of ${name}; there were ${JSON.stringify(testbed.runs())}`,
       );
 
     test("a stop hands over at once", async () => {
       const { a } = await pair();
       expect(await a.signal("SIGTERM").ended).toBe(7);
-      await taken("b");
-      expect(stage.oneByOne()).toEqual(["a", "b"]);
+      await waitForWorker("b");
+      expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
       expect(gaps()[0]).toBeLessThan(HAND_OVER_MS);
     });
 
     test("a change of the owner hands over to the other side and back, and both programs go on", async () => {
-      const nomad = stage.wrapper({ runtime, endpoints: [agent], name: "nomad" });
-      const legacy = stage.wrapper({ runtime, endpoints: [agent], name: "legacy", settings: { owner: "legacy" } });
-      await taken("nomad");
+      const nomad = testbed.wrapper({ runtime, endpoints: [agent], name: "nomad" });
+      const legacy = testbed.wrapper({ runtime, endpoints: [agent], name: "legacy", settings: { owner: "legacy" } });
+      await waitForWorker("nomad");
       consul.set(OWNER_KEY, "legacy");
-      await taken("legacy");
+      await waitForWorker("legacy");
       consul.set(OWNER_KEY, "nomad");
-      await taken("nomad", 2);
-      expect(stage.oneByOne()).toEqual(["nomad", "legacy", "nomad"]);
-      for (const gap of gaps()) expect(gap).toBeLessThan(QUICK.renewEveryMs + HAND_OVER_MS);
+      await waitForWorker("nomad", 2);
+      expect(testbed.assertSequentialRuns()).toEqual(["nomad", "legacy", "nomad"]);
+      for (const gap of gaps()) expect(gap).toBeLessThan(FAST_TIMING.renewEveryMs + HAND_OVER_MS);
       for (const { process } of [nomad, legacy]) expect(process.exitCode).toBeNull();
     });
 
     test("an owner that is neither stops both", async () => {
       const { a, b } = await pair();
       consul.set(OWNER_KEY, "nobody");
-      await a.reaches("standby");
+      await a.waitForPhase("standby");
       await pause(500);
-      expect(stage.oneByOne()).toEqual(["a"]);
+      expect(testbed.assertSequentialRuns()).toEqual(["a"]);
       expect(JSON.parse((await b.get("/state")).text)).toMatchObject({
         phase: "standby",
         reason: "the owner is nobody",
@@ -89,49 +89,54 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
     });
 
     test("killed with -9 it takes its worker with it, and the other one takes over once the session and the lock-delay are over", async () => {
-      const { a } = await pair({ command: stage.worker("", "trap '' TERM HUP") });
-      const killed = sinceBoot();
+      const { a } = await pair({ command: testbed.worker("", "trap '' TERM HUP") });
+      const killed = readUptimeMs();
       a.signal("SIGKILL");
       await a.ended;
-      await taken("b");
-      expect(stage.oneByOne()).toEqual(["a", "b"]);
+      await waitForWorker("b");
+      expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
       expect(runsOf("a")[0].last - killed).toBeLessThan(250);
-      expect(gaps()[0]).toBeGreaterThan(TAKE_OVER_MS - QUICK.renewEveryMs - 100);
+      expect(gaps()[0]).toBeGreaterThan(TAKE_OVER_MS - FAST_TIMING.renewEveryMs - 100);
       expect(gaps()[0]).toBeLessThan(TAKE_OVER_MS + HAND_OVER_MS);
     });
 
     test("cut off from Consul it is dead before the other one starts", async () => {
       const server = await consul.listen();
-      const a = stage.wrapper({ runtime, endpoints: [agent], name: "a", command: stage.worker("", "trap '' TERM") });
-      await taken("a");
-      stage.wrapper({ runtime, endpoints: [server], name: "b" });
+      const a = testbed.wrapper({
+        runtime,
+        endpoints: [agent],
+        name: "a",
+        command: testbed.worker("", "trap '' TERM"),
+      });
+      await waitForWorker("a");
+      testbed.wrapper({ runtime, endpoints: [server], name: "b" });
       agent.fault = () => "silent";
-      await a.reaches("standby");
-      await taken("b");
-      expect(stage.oneByOne()).toEqual(["a", "b"]);
+      await a.waitForPhase("standby");
+      await waitForWorker("b");
+      expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
     });
 
     test("the key is deleted, which leaves no lock-delay: two for the time until the next renewal at most, which no lease can know earlier", async () => {
       await pair();
       consul.delete(LEASE_KEY);
       await until(
-        () => stage.runs().length > 1,
+        () => testbed.runs().length > 1,
         () => "the next worker",
       );
-      const [first, second] = stage.runs();
-      expect(first.last - second.first).toBeLessThan(QUICK.renewEveryMs + 250);
+      const [first, second] = testbed.runs();
+      expect(first.last - second.first).toBeLessThan(FAST_TIMING.renewEveryMs + 250);
     });
 
     test("paused past its lease and resumed, it kills its worker before anything else; meanwhile the other one runs", async () => {
       const { a } = await pair();
-      const family = a.family();
+      const family = a.processTree();
       signalAll(family, "SIGSTOP");
-      await taken("b");
+      await waitForWorker("b");
       await pause(200);
-      const resumed = sinceBoot();
+      const resumed = readUptimeMs();
       // The worker first: the worst order there is.
       signalAll([...family].reverse(), "SIGCONT");
-      await a.reaches("standby");
+      await a.waitForPhase("standby");
       // What a frozen machine cannot avoid; the goal is under 250 ms.
       expect(runsOf("a")[0].last - resumed).toBeLessThan(250);
       process.stdout.write(

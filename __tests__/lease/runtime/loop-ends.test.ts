@@ -1,50 +1,50 @@
 /** How the loop ends: told to, by its worker, or by what goes wrong. */
-import { settled, stage } from "./stage";
+import { flushPromises, createLoopFixture } from "./loop-fixture";
 
 afterEach(() => jest.useRealTimers());
 
 test("an ordered stop drains, gives back, ends the session, and passes the worker's code on", async () => {
-  const { runs, ends, done, asked, exits, loop } = stage();
-  await runs();
+  const { startUntilActive, exitWorker, actions, requests, exits, loop } = createLoopFixture();
+  await startUntilActive();
   loop.dispatch({ type: "stop", signal: "SIGINT" });
-  expect(done.slice(1)).toEqual(["signal SIGINT"]);
-  await ends(130);
-  expect(done.slice(1)).toEqual(["signal SIGINT", "kill"]);
-  expect(asked.map(({ type }) => type).slice(-2)).toEqual(["release", "destroy"]);
+  expect(actions.slice(1)).toEqual(["signal SIGINT"]);
+  await exitWorker(130);
+  expect(actions.slice(1)).toEqual(["signal SIGINT", "kill"]);
+  expect(requests.map(({ type }) => type).slice(-2)).toEqual(["release", "destroy"]);
   expect(exits).toEqual([130]);
   expect(loop.counts.kill).toBe(0);
 });
 
 test("a worker that ignores the stop is killed when its grace is over", async () => {
-  const { runs, passes, done, exits, loop } = stage();
-  await runs();
+  const { startUntilActive, advance, actions, exits, loop } = createLoopFixture();
+  await startUntilActive();
   loop.dispatch({ type: "stop", signal: "SIGTERM" });
-  await passes(19_900);
-  expect(done.slice(1)).toEqual(["signal SIGTERM"]);
-  await passes(100);
-  expect(done.slice(1)).toEqual(["signal SIGTERM", "kill"]);
-  await passes(100);
+  await advance(19_900);
+  expect(actions.slice(1)).toEqual(["signal SIGTERM"]);
+  await advance(100);
+  expect(actions.slice(1)).toEqual(["signal SIGTERM", "kill"]);
+  await advance(100);
   expect(exits).toEqual([137]);
   expect(loop.counts.kill).toBe(1);
 });
 
 test("a worker that ends by itself ends the program, with what it left behind killed first", async () => {
-  const { runs, ends, done, exits, asked } = stage();
-  await runs();
-  await ends(3);
-  expect(done.slice(1)).toEqual(["kill"]);
-  expect(asked.map(({ type }) => type).slice(-2)).toEqual(["release", "destroy"]);
+  const { startUntilActive, exitWorker, actions, exits, requests } = createLoopFixture();
+  await startUntilActive();
+  await exitWorker(3);
+  expect(actions.slice(1)).toEqual(["kill"]);
+  expect(requests.map(({ type }) => type).slice(-2)).toEqual(["release", "destroy"]);
   expect(exits).toEqual([3]);
 });
 
 test("a worker that cannot be started gives the lease back and ends the program with 126", async () => {
-  const { loop, containment, exits, asked, lines } = stage();
+  const { loop, containment, exits, requests, lines } = createLoopFixture();
   containment.start = () => {
     throw new Error("bun cannot be started: no executable file of that name in PATH");
   };
   loop.run();
-  await settled();
-  expect(asked.map(({ type }) => type)).toEqual([
+  await flushPromises();
+  expect(requests.map(({ type }) => type)).toEqual([
     "observe",
     "create-session",
     "acquire",
@@ -63,7 +63,7 @@ test("a worker that cannot be started gives the lease back and ends the program 
   expect(loop.health()).toMatchObject({ ok: false });
 });
 
-test.each<[string, (s: ReturnType<typeof stage>) => void]>([
+test.each<[string, (s: ReturnType<typeof createLoopFixture>) => void]>([
   [
     "Consul's client throws",
     ({ answers }) =>
@@ -84,41 +84,41 @@ test.each<[string, (s: ReturnType<typeof stage>) => void]>([
     },
   ],
 ])("when %s, everything is killed before the program ends with 70", async (_, spoil) => {
-  const s = stage();
-  await s.runs();
+  const s = createLoopFixture();
+  await s.startUntilActive();
   spoil(s);
-  await s.passes(1_000);
-  expect(s.done.at(-1)).toBe("kill");
+  await s.advance(1_000);
+  expect(s.actions.at(-1)).toBe("kill");
   expect(s.exits).toEqual([70]);
   expect(s.lines).toContainEqual(expect.objectContaining({ level: "error", event: "internal-error" }));
-  const before = s.asked.length;
-  await s.passes(5_000);
-  expect(s.asked).toHaveLength(before);
+  const before = s.requests.length;
+  await s.advance(5_000);
+  expect(s.requests).toHaveLength(before);
   expect(s.loop.health().ok).toBe(false);
 });
 
 test("a kill that never ends does not keep the program: its own end ends the rest", async () => {
-  const s = stage();
-  await s.runs();
+  const s = createLoopFixture();
+  await s.startUntilActive();
   s.containment.killAll = () => new Promise(() => undefined);
   void s.loop.fail(new Error("planted"));
-  await s.passes(1_900);
+  await s.advance(1_900);
   expect(s.exits).toEqual([]);
-  await s.passes(200);
+  await s.advance(200);
   expect(s.exits).toEqual([70]);
 });
 
 test("a signal of the worker's own is passed on while one runs; a failure to pass it harms nobody", async () => {
-  const { loop, runs, done, containment, exits } = stage();
-  loop.forward("SIGHUP");
-  expect(done).toEqual([]);
-  await runs();
-  loop.forward("SIGUSR2");
-  expect(done.slice(1)).toEqual(["signal SIGUSR2"]);
+  const { loop, startUntilActive, actions, containment, exits } = createLoopFixture();
+  loop.forwardSignal("SIGHUP");
+  expect(actions).toEqual([]);
+  await startUntilActive();
+  loop.forwardSignal("SIGUSR2");
+  expect(actions.slice(1)).toEqual(["signal SIGUSR2"]);
   containment.signal = () => {
     throw Object.assign(new Error("kill ESRCH"), { code: "ESRCH" });
   };
-  loop.forward("SIGUSR1");
+  loop.forwardSignal("SIGUSR1");
   expect(exits).toEqual([]);
   expect(loop.state.phase).toBe("active");
 });

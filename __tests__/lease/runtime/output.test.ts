@@ -5,7 +5,11 @@ import { createServer, connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawnSync } from "node:child_process";
-import { FOLDER, keepingLog, program } from "./program";
+import { createJsonLog } from "../../../runtime/worker-lease/log";
+import { NonBlockingWriter } from "../../../runtime/worker-lease/non-blocking-writer";
+import { FailureLog } from "../../../runtime/worker-lease/failure-log";
+import { bundleModules } from "../planted-defects";
+import { recordingLog } from "./program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-output-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -36,16 +40,16 @@ describe("a pipe whose reader hangs", () => {
   };
 
   test("stops nobody; what fits waits, the rest is dropped and counted, and whole lines arrive in their order", async () => {
-    const output = new program.Output(writer);
+    const output = new NonBlockingWriter(writer);
     // Without /proc a pipe cannot be opened anew, and is written to like a socket.
     expect(output.kind).toBe(process.platform === "linux" ? "pipe" : "socket");
     const start = performance.now();
-    for (let i = 0; i < 1_000; i += 1) output.line(`${i} ${LINE}`);
+    for (let i = 0; i < 1_000; i += 1) output.writeLine(`${i} ${LINE}`);
     expect(performance.now() - start).toBeLessThan(500);
-    expect(output.waiting.length).toBeGreaterThan(100);
+    expect(output.pending.length).toBeGreaterThan(100);
     expect(output.dropped).toBeGreaterThan(500);
     let text = "";
-    while (output.waiting.length > 0) {
+    while (output.pending.length > 0) {
       text += readAll();
       await pause(20);
     }
@@ -63,8 +67,8 @@ describe("a pipe whose reader hangs", () => {
   });
 
   test("the worker's own end of it stays as it was: it waits for its reader", async () => {
-    const output = new program.Output(writer);
-    output.line("ours");
+    const output = new NonBlockingWriter(writer);
+    output.writeLine("ours");
     // A program that shares the open pipe and must write more than it takes.
     const child = spawn("sh", ["-c", "head -c 100000 /dev/zero && echo done >&2"], {
       stdio: ["ignore", writer, "pipe"],
@@ -87,11 +91,11 @@ test("a pipe that nobody will read again costs its lines, and nothing else", asy
   spawnSync("mkfifo", [path]);
   const reader = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
   const writer = openSync(path, constants.O_WRONLY);
-  const output = new program.Output(writer);
+  const output = new NonBlockingWriter(writer);
   closeSync(reader);
-  output.line("unread");
-  while (output.waiting.length > 0) await pause(10);
-  expect(output).toMatchObject({ dropped: 1, waiting: [] });
+  output.writeLine("unread");
+  while (output.pending.length > 0) await pause(10);
+  expect(output).toMatchObject({ dropped: 1, pending: [] });
   closeSync(writer);
 });
 
@@ -107,11 +111,13 @@ test("a socket whose reader hangs stops nobody either", async () => {
   const client = connect(join(folder, "socket"));
   const there = await accepted;
   await new Promise((resolve) => setImmediate(resolve));
-  const text = `import { Output } from ${JSON.stringify(join(FOLDER, "output.mjs"))};
-    const output = new Output(1);
+  const bundle = join(folder, "output.mjs");
+  writeFileSync(bundle, bundleModules(["non-blocking-writer"], "esm"));
+  const text = `import { NonBlockingWriter } from ${JSON.stringify(bundle)};
+    const output = new NonBlockingWriter(1);
     const start = performance.now();
-    for (let i = 0; i < 2000; i += 1) output.line(i + " ${LINE}");
-    console.error(JSON.stringify({ kind: output.kind, ms: performance.now() - start, waiting: output.waiting.length, stuck: output.stuck }));
+    for (let i = 0; i < 2000; i += 1) output.writeLine(i + " ${LINE}");
+    console.error(JSON.stringify({ kind: output.kind, ms: performance.now() - start, waiting: output.pending.length, stuck: output.hasBlockedWrite }));
     setTimeout(() => process.kill(process.pid, "SIGKILL"), 100);`;
   writeFileSync(join(folder, "socket.mjs"), text);
   const child = spawn(process.execPath, [join(folder, "socket.mjs")], {
@@ -136,8 +142,8 @@ test("a socket whose reader hangs stops nobody either", async () => {
 test("a file gets every line at once", () => {
   const path = join(folder, "file");
   const fd = openSync(path, "a");
-  const output = new program.Output(fd);
-  for (let i = 0; i < 500; i += 1) output.line(LINE);
+  const output = new NonBlockingWriter(fd);
+  for (let i = 0; i < 500; i += 1) output.writeLine(LINE);
   closeSync(fd);
   expect(readFileSync(path, "utf8")).toBe(`${LINE}\n`.repeat(500));
 });
@@ -145,7 +151,7 @@ test("a file gets every line at once", () => {
 test("a line is one JSON object, and quotes no token in any field", () => {
   const lines: string[] = [];
   const secrets = new Set<string>();
-  const log = program.jsonLog((line) => lines.push(line), { secrets, now: () => new Date(0) });
+  const log = createJsonLog((line) => lines.push(line), { secrets, now: () => new Date(0) });
   secrets.add("0123-secret");
   log("error", "consul-refuses", "token 0123-secret is refused", { why: ["0123-secret"] });
   expect(lines).toEqual([
@@ -154,18 +160,18 @@ test("a line is one JSON object, and quotes no token in any field", () => {
 });
 
 test("trouble that lasts is told when it begins, changes and ends, and every half minute", () => {
-  const { log, lines } = keepingLog();
+  const { log, lines } = recordingLog();
   let at = 0;
-  const trouble = new program.Trouble(log, () => at);
-  for (; at < 65_000; at += 1_000) trouble.met("consul", "warning", "consul-fails", "m", { why: "w" });
+  const trouble = new FailureLog(log, () => at);
+  for (; at < 65_000; at += 1_000) trouble.reportFailure("consul", "warning", "consul-fails", "m", { why: "w" });
   expect(lines.map(({ fields }) => fields)).toEqual([
     { why: "w", times: 1, lastsMs: 0 },
     { why: "w", times: 31, lastsMs: 30_000 },
     { why: "w", times: 61, lastsMs: 60_000 },
   ]);
-  trouble.met("consul", "error", "consul-refuses", "other", {});
-  trouble.over("consul");
-  trouble.over("consul");
+  trouble.reportFailure("consul", "error", "consul-refuses", "other", {});
+  trouble.reportRecovery("consul");
+  trouble.reportRecovery("consul");
   expect(lines.slice(3)).toEqual([
     { level: "error", event: "consul-refuses", message: "other", fields: { times: 66, lastsMs: 65_000 } },
     {

@@ -2,33 +2,33 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { spawnSync } from "node:child_process";
-import { describeOnLinux, INIT, NAMESPACE, describeEachRuntime } from "../containment/programs";
+import { describeOnLinux, INIT, IN_NEW_NAMESPACE, describeEachRuntime } from "../containment/programs";
 import { ConsulDouble, type Endpoint } from "./consul-double";
-import { BUNDLE, pause, planted, SPEED, Stage, until, type WrapperOptions } from "./wrapper";
+import { BUNDLE, pause, plantDefect, SPEED, Testbed, until, type WrapperOptions } from "./wrapper";
 
 let consul: ConsulDouble;
 let agent: Endpoint;
-let stage: Stage;
+let testbed: Testbed;
 beforeEach(async () => {
   consul = new ConsulDouble(SPEED);
   agent = await consul.listen();
-  stage = new Stage();
+  testbed = new Testbed();
 });
 afterEach(async () => {
-  await stage.end();
+  await testbed.end();
   await consul.close();
 });
 
 describeOnLinux("the lease's program", "user namespaces", () => {
   describeEachRuntime((runtime) => {
     const wrapper = (options: Partial<WrapperOptions> = {}) =>
-      stage.wrapper({ runtime, endpoints: [agent], ...options });
+      testbed.wrapper({ runtime, endpoints: [agent], ...options });
 
     test("runs the worker while it holds the lease; on a stop it gives it back, and ends with the worker's code", async () => {
       const w = wrapper();
-      await w.reaches("active");
+      await w.waitForPhase("active");
       await until(
-        () => stage.runs().length === 1,
+        () => testbed.runs().length === 1,
         () => "a tick",
       );
       expect(consul.leaseText()).toMatch(/^nomad on server-1 \(PID \d+ of /);
@@ -44,7 +44,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
 
     test("its connection to Consul is kept while all is well, and is a new one after a failure", async () => {
       const w = wrapper();
-      await w.reaches("active");
+      await w.waitForPhase("active");
       await until(
         () => agent.requests.length > 12,
         () => "a dozen requests",
@@ -81,14 +81,14 @@ describeOnLinux("the lease's program", "user namespaces", () => {
         () => "some looks",
       );
       expect(await w.signal("SIGINT").ended).toBe(0);
-      expect(stage.runs()).toEqual([]);
+      expect(testbed.runs()).toEqual([]);
     });
 
     test("a worker that ignores the stop is killed when its grace is over", async () => {
-      const w = wrapper({ command: stage.worker("", "trap '' TERM") });
-      await w.reaches("active");
+      const w = wrapper({ command: testbed.worker("", "trap '' TERM") });
+      await w.waitForPhase("active");
       await until(
-        () => stage.runs().length === 1,
+        () => testbed.runs().length === 1,
         () => "a tick",
       );
       const stopped = performance.now();
@@ -98,22 +98,22 @@ describeOnLinux("the lease's program", "user namespaces", () => {
     });
 
     test("what a worker leaves behind is dead before the lease is given back", async () => {
-      const left = stage.worker("", "trap '' TERM HUP");
+      const left = testbed.worker("", "trap '' TERM HUP");
       const w = wrapper({ command: ["sh", "-c", `setsid ${left.join(" ")} & sleep 0.5`] });
       expect(await w.ended).toBe(0);
-      const [run] = stage.runs();
+      const [run] = testbed.runs();
       expect(run.last).toBeGreaterThan(run.first);
       await pause(200);
-      expect(stage.runs()).toEqual([run]);
+      expect(testbed.runs()).toEqual([run]);
     });
 
     test("signals that are the worker's own are passed on", async () => {
       const w = wrapper({
-        command: stage.worker("", "trap 'echo got HUP' HUP; trap 'echo got USR1' USR1; trap 'echo got USR2' USR2"),
+        command: testbed.worker("", "trap 'echo got HUP' HUP; trap 'echo got USR1' USR1; trap 'echo got USR2' USR2"),
       });
-      await w.reaches("active");
+      await w.waitForPhase("active");
       await until(
-        () => stage.runs().length === 1,
+        () => testbed.runs().length === 1,
         () => "a tick",
       );
       for (const name of ["HUP", "USR1", "USR2"] as const) {
@@ -156,9 +156,9 @@ describeOnLinux("the lease's program", "user namespaces", () => {
         version: expect.stringMatching(/^[0-9a-f]{12}$/),
       });
       consul.set("gvfx/worker-owner", "nomad");
-      await w.reaches("active");
+      await w.waitForPhase("active");
       await until(
-        () => stage.runs().length === 1,
+        () => testbed.runs().length === 1,
         () => "a tick",
       );
       expect((await w.get("/healthz")).status).toBe(200);
@@ -169,7 +169,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       };
       expect(state.session).toBe(consul.holder());
       expect(state.remainingMs).toBeGreaterThan(1_500);
-      expect(w.family()).toContain(state.childPid);
+      expect(w.processTree()).toContain(state.childPid);
       const { text } = await w.get("/metrics");
       expect(text).toContain('gvfx_worker_lease_phase{phase="active"} 1\n');
       expect(text).toContain("gvfx_worker_lease_child_metrics_up 1\nworker_orders_total 9\n");
@@ -209,17 +209,17 @@ describeOnLinux("the lease's program", "user namespaces", () => {
 
     test("planted: an error of its own kills the worker, then ends it with 70", async () => {
       const w = wrapper({
-        program: planted(
+        program: plantDefect(
           "this.tickedAt = at;",
           'this.tickedAt = at; if (this.state.phase === "active" && this.counts.renewed > 2) throw new Error("planted");',
         ),
       });
       expect(await w.ended).toBe(70);
-      const { length } = stage.runs();
+      const { length } = testbed.runs();
       expect(length).toBe(1);
-      const [{ last }] = stage.runs();
+      const [{ last }] = testbed.runs();
       await pause(200);
-      expect(stage.runs()[0].last).toBe(last);
+      expect(testbed.runs()[0].last).toBe(last);
       expect(w.line("internal-error")?.message).toMatch(/planted/);
     });
   });
@@ -236,25 +236,25 @@ describeOnLinux("the lease's program in a container", "root", () => {
     test.each(inits)(
       "as %s it kills everything in it but the init, and passes the worker's code on",
       async (_, init) => {
-        const left = stage.worker("", "trap '' TERM HUP");
-        const w = stage.wrapper({
+        const left = testbed.worker("", "trap '' TERM HUP");
+        const w = testbed.wrapper({
           runtime,
           endpoints: [agent],
-          under: [...NAMESPACE, ...init],
+          under: [...IN_NEW_NAMESPACE, ...init],
           settings: { containment: "container" },
           command: ["sh", "-c", `setsid ${left.join(" ")} & trap 'exit 5' TERM; while :; do sleep 0.05; done`],
         });
-        await w.reaches("active");
+        await w.waitForPhase("active");
         await until(
-          () => stage.runs().length === 1,
+          () => testbed.runs().length === 1,
           () => "a tick",
         );
         expect(consul.holder()).toBeDefined();
         process.kill(w.program(), "SIGTERM");
         expect(await w.ended).toBe(5);
-        const [run] = stage.runs();
+        const [run] = testbed.runs();
         await pause(200);
-        expect(stage.runs()).toEqual([run]);
+        expect(testbed.runs()).toEqual([run]);
         expect(consul.holders.map(({ how }) => how)).toEqual(["lock", "unlock"]);
       },
     );

@@ -1,7 +1,14 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { load, program, settingsWith, TIMING, type LeaseSettings, type Timing } from "./program";
+import {
+  childEnvironment,
+  readSettings,
+  SettingsError,
+  type LeaseSettings,
+  type Timing,
+} from "../../../runtime/worker-lease/settings";
+import { loadWithDefect, program, settingsWith, TIMING } from "./program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-settings-"));
 const file = join(folder, "settings.json");
@@ -15,20 +22,20 @@ function read(
   }: { argv?: string[]; environment?: Record<string, string> } = {},
 ) {
   writeFileSync(file, typeof given === "string" ? given : JSON.stringify(given));
-  return program.readSettings(argv, environment);
+  return readSettings(argv, environment);
 }
 
 function errorsOf(given: unknown, options?: Parameters<typeof read>[1]): string[] {
   try {
     read(given, options);
   } catch (error) {
-    if (error instanceof program.SettingsError) return error.errors;
+    if (error instanceof SettingsError) return error.errors;
     throw error;
   }
   return [];
 }
 
-const timed = (timing: Partial<Timing>) => errorsOf(settingsWith({ timing: { ...TIMING, ...timing } }));
+const timingErrors = (timing: Partial<Timing>) => errorsOf(settingsWith({ timing: { ...TIMING, ...timing } }));
 
 test("production's settings are sound, and the command is what follows --", () => {
   const settings = settingsWith({
@@ -116,33 +123,33 @@ describe("inequalities between the times", () => {
     [{ lockDelayMs: 60_001 }, /timing.lockDelayMs is 60001/],
     [{ stopGraceMs: 1.5 }, /timing.stopGraceMs is 1.5/],
   ])("%j is refused and named", (timing, message) => {
-    expect(timed(timing)).toEqual([expect.stringMatching(message)]);
+    expect(timingErrors(timing)).toEqual([expect.stringMatching(message)]);
   });
 
   test.each<[string, Partial<Timing>]>([
-    ["killAfterMs + MARGIN_MS <= t.ttlMs", { killAfterMs: 9_000, ttlMs: 10_000 }],
-    ["killAfterMs + MARGIN_MS <= t.lockDelayMs", { lockDelayMs: 10_000 }],
+    ["killAfterMs + KILL_MARGIN_MS <= t.ttlMs", { killAfterMs: 9_000, ttlMs: 10_000 }],
+    ["killAfterMs + KILL_MARGIN_MS <= t.lockDelayMs", { lockDelayMs: 10_000 }],
     ["t.terminateAfterMs < t.killAfterMs", { terminateAfterMs: 8_999 }],
     ["2 * t.requestTimeoutMs <= t.terminateAfterMs", { requestTimeoutMs: 4_000 }],
     ["3 * t.renewEveryMs <= t.terminateAfterMs", { renewEveryMs: 2_666 }],
   ])("%s may just hold", (_, timing) => {
-    expect(timed(timing)).toEqual([]);
+    expect(timingErrors(timing)).toEqual([]);
   });
 
   test("a rule that is taken out lets its breach through", () => {
-    const defect = load({
-      module: "settings-checks.mjs",
-      text: "t.killAfterMs + MARGIN_MS <= t.lockDelayMs",
+    const defect = loadWithDefect({
+      module: "settings-checks.ts",
+      text: "t.killAfterMs + KILL_MARGIN_MS <= t.lockDelayMs",
       by: "true",
     });
-    expect(defect.checked(settingsWith({ timing: { ...TIMING, lockDelayMs: 1 } }))).toEqual([]);
-    expect(program.checked(settingsWith({ timing: { ...TIMING, lockDelayMs: 1 } }))).toHaveLength(1);
+    expect(defect.findSettingsErrors(settingsWith({ timing: { ...TIMING, lockDelayMs: 1 } }))).toEqual([]);
+    expect(program.findSettingsErrors(settingsWith({ timing: { ...TIMING, lockDelayMs: 1 } }))).toHaveLength(1);
   });
 });
 
 test("the worker's environment has what ours has, but nothing that gives access to the lease", () => {
   expect(
-    program.childEnvironment({
+    childEnvironment({
       PATH: "/bin",
       CONSUL_HTTP_ADDR: "http://a",
       CONSUL_HTTP_TOKEN: "t",

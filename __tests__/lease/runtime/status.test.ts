@@ -1,7 +1,11 @@
 /** /healthz, /state and /metrics over real HTTP. */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { keepingLog, program, settingsWith, type LeaseSettings, type Loop } from "./program";
+import type { LeaseLoop } from "../../../runtime/worker-lease/loop";
+import type { LeaseSettings } from "../../../runtime/worker-lease/settings";
+import { startStatusServer } from "../../../runtime/worker-lease/status-server";
+import { FailureLog } from "../../../runtime/worker-lease/failure-log";
+import { recordingLog, settingsWith } from "./program";
 
 const open: Server[] = [];
 afterEach(() =>
@@ -14,8 +18,8 @@ afterEach(() =>
 const portOf = (server: Server) => (server.address() as AddressInfo).port;
 
 /** The lease held since 4 s, last renewed 1.5 s ago; or standing by. */
-async function served({ active, changes = {} }: { active: boolean; changes?: Partial<LeaseSettings> }) {
-  const { log, lines } = keepingLog();
+async function startServer({ active, changes = {} }: { active: boolean; changes?: Partial<LeaseSettings> }) {
+  const { log, lines } = recordingLog();
   const settings = settingsWith({ address: "127.0.0.1", ...changes });
   const state = active
     ? { phase: "active", since: 6_000, session: "s1", renewedAt: 8_500, running: true, reason: null }
@@ -28,7 +32,7 @@ async function served({ active, changes = {} }: { active: boolean; changes?: Par
     counts: { renewed: 5, "renew-failed": 2, "renew-lost": 1, acquired: 3, start: 4, kill: 6 },
     health: () => ({ ok: active, detail: "d" }),
   };
-  const server = await program.serve(settings, loop as unknown as Loop, new program.Trouble(log, () => 0));
+  const server = await startStatusServer(settings, loop as unknown as LeaseLoop, new FailureLog(log, () => 0));
   open.push(server);
   const get = async (path: string) => {
     const answer = await fetch(`http://127.0.0.1:${portOf(server)}${path}`);
@@ -38,7 +42,7 @@ async function served({ active, changes = {} }: { active: boolean; changes?: Par
 }
 
 /** The worker's own metrics. */
-async function child(answer: (respond: (status: number, text: string) => void) => void): Promise<string> {
+async function serveWorkerMetrics(answer: (respond: (status: number, text: string) => void) => void): Promise<string> {
   const server = createServer((_, res) => answer((status, text) => res.writeHead(status).end(text)));
   open.push(server);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -46,19 +50,19 @@ async function child(answer: (respond: (status: number, text: string) => void) =
 }
 
 test("/healthz says what the loop says", async () => {
-  expect(await (await served({ active: true })).get("/healthz")).toEqual({
+  expect(await (await startServer({ active: true })).get("/healthz")).toEqual({
     status: 200,
     type: "application/json",
     text: '{"status":"ok","detail":"d"}\n',
   });
-  expect(await (await served({ active: false })).get("/healthz")).toMatchObject({
+  expect(await (await startServer({ active: false })).get("/healthz")).toMatchObject({
     status: 503,
     text: '{"status":"ill","detail":"d"}\n',
   });
 });
 
 test("/state tells everything about the lease", async () => {
-  const { get } = await served({ active: true });
+  const { get } = await startServer({ active: true });
   const state = JSON.parse((await get("/state")).text) as Record<string, unknown>;
   expect(state).toEqual({
     phase: "active",
@@ -73,7 +77,7 @@ test("/state tells everything about the lease", async () => {
     version: "source",
   });
   expect(Date.now() - Date.parse(String(state.since)) - 4_000).toBeLessThan(1_000);
-  expect(JSON.parse((await (await served({ active: false })).get("/state")).text)).toMatchObject({
+  expect(JSON.parse((await (await startServer({ active: false })).get("/state")).text)).toMatchObject({
     phase: "standby",
     session: null,
     remainingMs: null,
@@ -83,16 +87,18 @@ test("/state tells everything about the lease", async () => {
 });
 
 test("any other path is not found, and says what there is", async () => {
-  expect(await (await served({ active: true })).get("/")).toMatchObject({
+  expect(await (await startServer({ active: true })).get("/")).toMatchObject({
     status: 404,
     text: "not found; there are /healthz, /state, /metrics\n",
   });
-  expect(await (await served({ active: true })).get("/constructor")).toMatchObject({ status: 404 });
+  expect(await (await startServer({ active: true })).get("/constructor")).toMatchObject({ status: 404 });
 });
 
 test("/metrics of a lease that is held, with the worker's own below", async () => {
-  const url = await child((respond) => respond(200, "# TYPE worker_orders_total counter\nworker_orders_total 9\n"));
-  const { get } = await served({ active: true, changes: { childMetricsUrl: url } });
+  const url = await serveWorkerMetrics((respond) =>
+    respond(200, "# TYPE worker_orders_total counter\nworker_orders_total 9\n"),
+  );
+  const { get } = await startServer({ active: true, changes: { childMetricsUrl: url } });
   const { type, text } = await get("/metrics");
   expect(type).toBe("text/plain; version=0.0.4");
   const samples = Object.fromEntries(
@@ -130,11 +136,11 @@ test("/metrics of a lease that is held, with the worker's own below", async () =
 
 test("in standby there is no time left to tell, and no worker is asked", async () => {
   let asked = 0;
-  const url = await child((respond) => {
+  const url = await serveWorkerMetrics((respond) => {
     asked += 1;
     respond(200, "");
   });
-  const { text } = await (await served({ active: false, changes: { childMetricsUrl: url } })).get("/metrics");
+  const { text } = await (await startServer({ active: false, changes: { childMetricsUrl: url } })).get("/metrics");
   expect(text).not.toMatch(/remaining_seconds|since_renewal_seconds|child_metrics_up/);
   expect(text).toContain("gvfx_worker_lease_child_running 0\n");
   expect(asked).toBe(0);
@@ -142,10 +148,10 @@ test("in standby there is no time left to tell, and no worker is asked", async (
 
 test.each<[string, () => Promise<string>, RegExp]>([
   ["is not there", () => Promise.resolve("http://127.0.0.1:1/metrics"), /ECONNREFUSED/],
-  ["answers 500", () => child((respond) => respond(500, "no")), /it answered 500/],
-  ["never answers", () => child(() => undefined), /no answer within 1000 ms/],
+  ["answers 500", () => serveWorkerMetrics((respond) => respond(500, "no")), /it answered 500/],
+  ["never answers", () => serveWorkerMetrics(() => undefined), /no answer within 1000 ms/],
 ])("a worker whose metrics page %s costs a second at most, and a metric says so", async (_, url, why) => {
-  const { get, lines } = await served({ active: true, changes: { childMetricsUrl: await url() } });
+  const { get, lines } = await startServer({ active: true, changes: { childMetricsUrl: await url() } });
   const start = performance.now();
   const { status, text } = await get("/metrics");
   expect(performance.now() - start).toBeLessThan(1_500);
@@ -161,8 +167,8 @@ test.each<[string, () => Promise<string>, RegExp]>([
 });
 
 test("a port that is taken is an error", async () => {
-  const { server } = await served({ active: true });
-  await expect(served({ active: true, changes: { port: portOf(server) } })).rejects.toMatchObject({
+  const { server } = await startServer({ active: true });
+  await expect(startServer({ active: true, changes: { port: portOf(server) } })).rejects.toMatchObject({
     code: "EADDRINUSE",
   });
 });

@@ -1,22 +1,25 @@
 /** The lease for a worker with stores: taken once they answer, and the runs of the worker before are ended. */
 import { createServer as http, type Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server } from "node:net";
-import { keepingLog, program, type Outcome } from "./program";
+import type { LeaseRequest, Outcome } from "../../../runtime/worker-lease/consul";
+import { withDataStoreChecks } from "../../../runtime/worker-lease/data-stores";
+import { recordingLog } from "./program";
 
-const FREE = { type: "observed", owner: "nomad", ownerIndex: 1, holder: null };
+const FREE = { type: "observed", owner: "nomad", ownerIndex: 1, holder: null } as const;
+const ACQUIRE: LeaseRequest = { type: "acquire", session: "a", ownerIndex: 1 };
 const [READY, STARTING] = ["R\0\0\0\x08\0\0\0\0", "E\0\0\0\x20SFATAL\0VFATAL\0C57P03\0Mstarting\0\0"];
 
 let postgres: Server;
 let convex: HttpServer;
-let says: string;
+let postgresReply: string;
 let version: number;
 let runs: { id: string; status: string; trigger: string; started_at: string }[];
 const portOf = (server: Server | HttpServer) => (server.address() as AddressInfo).port;
 
 beforeEach(async () => {
-  [says, version, runs] = [READY, 200, []];
+  [postgresReply, version, runs] = [READY, 200, []];
   postgres = createServer((socket) => {
-    socket.on("error", () => undefined).once("data", () => socket.write(says, "latin1"));
+    socket.on("error", () => undefined).once("data", () => socket.write(postgresReply, "latin1"));
   });
   convex = http((request, response) => {
     let body = "";
@@ -39,12 +42,17 @@ afterEach(() => {
 });
 
 /** The lease for a worker, which answers with what it is asked. */
-function leased(environment: Record<string, string> = {}) {
-  return program.withStores(
-    { perform: async (outcome) => outcome },
+function createLease(environment: Record<string, string> = {}, observed: Outcome = FREE) {
+  return withDataStoreChecks(
+    {
+      perform: async (request) =>
+        "session" in request
+          ? { type: request.type === "acquire" ? "acquired" : "released", session: request.session }
+          : observed,
+    },
     {
       owner: "nomad",
-      log: keepingLog().log,
+      log: recordingLog().log,
       environment: {
         CONVEX_URL: `http://127.0.0.1:${portOf(convex)}`,
         TIMESCALE_URL: `postgres://a:b@127.0.0.1:${portOf(postgres)}/c`,
@@ -54,23 +62,27 @@ function leased(environment: Record<string, string> = {}) {
     },
   );
 }
-const asked = (outcome: Outcome, environment?: Record<string, string>) => leased(environment).perform(outcome);
+const observeWith = (outcome: Outcome, environment?: Record<string, string>) =>
+  createLease(environment, outcome).perform({ type: "observe" });
 
 test("a free lease is seen once Postgres and Convex answer", async () => {
-  expect(await asked(FREE)).toEqual(FREE);
-  says = STARTING;
-  expect(await asked(FREE)).toMatchObject({ type: "observe-failed", why: expect.stringContaining("Postgres at") });
+  expect(await observeWith(FREE)).toEqual(FREE);
+  postgresReply = STARTING;
+  expect(await observeWith(FREE)).toMatchObject({
+    type: "observe-failed",
+    why: expect.stringContaining("Postgres at"),
+  });
   // A store that the worker does not use is not waited for.
-  expect(await asked(FREE, { TIMESCALE_MARKET_DATA_ENABLED: "false" })).toEqual(FREE);
-  [says, version] = [READY, 503];
-  expect(await asked(FREE)).toMatchObject({ type: "observe-failed", why: expect.stringContaining("503") });
+  expect(await observeWith(FREE, { TIMESCALE_MARKET_DATA_ENABLED: "false" })).toEqual(FREE);
+  [postgresReply, version] = [READY, 503];
+  expect(await observeWith(FREE)).toMatchObject({ type: "observe-failed", why: expect.stringContaining("503") });
 });
 
 test("nobody is asked while the lease is another's", async () => {
-  says = STARTING;
+  postgresReply = STARTING;
   const held = { ...FREE, holder: "another" };
-  expect(await asked(held)).toEqual(held);
-  expect(await asked({ ...FREE, owner: "legacy" })).toMatchObject({ type: "observed" });
+  expect(await observeWith(held)).toEqual(held);
+  expect(await observeWith({ ...FREE, owner: "legacy" })).toMatchObject({ type: "observed" });
 });
 
 const run = (id: string, more = {}) => ({
@@ -84,8 +96,8 @@ const run = (id: string, more = {}) => ({
 const inMinutes = (minutes: number) => new Date(Date.now() + minutes * 60_000).toISOString();
 
 test("a run of a worker whose clock was an hour ahead is ended too", async () => {
-  const lease = leased();
-  await lease.perform({ type: "acquired", session: "a" });
+  const lease = createLease();
+  await lease.perform(ACQUIRE);
   runs = [run("ahead", { started_at: inMinutes(60) })];
   await lease.perform({ type: "release", session: "a" });
   expect(runs[0].status).toBe("abandoned");
@@ -93,18 +105,18 @@ test("a run of a worker whose clock was an hour ahead is ended too", async () =>
 
 test("with the lease, the scheduled runs that were left are ended, and nobody else's", async () => {
   runs = [run("left"), run("manual", { trigger: "manual" }), run("new", { started_at: inMinutes(1) })];
-  await asked({ type: "acquired", session: "a" });
+  await createLease().perform(ACQUIRE);
   while (runs[0].status === "running") await new Promise((next) => setTimeout(next, 5));
   expect(runs.map(({ status }) => status)).toEqual(["abandoned", "running", "running"]);
 });
 
 test("before the lease is given back its own worker's are; one that was refused ends nobody's", async () => {
-  const lease = leased();
+  const lease = createLease();
   runs = [run("another's")];
   await lease.perform({ type: "release", session: "refused" });
   expect(runs[0].status).toBe("running");
   runs = [];
-  await lease.perform({ type: "acquired", session: "a" });
+  await lease.perform(ACQUIRE);
   runs = [run("ours")];
   await lease.perform({ type: "release", session: "a" });
   expect(runs[0].status).toBe("abandoned");

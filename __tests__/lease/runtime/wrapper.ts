@@ -4,14 +4,16 @@ import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
+import type { LeaseSettings, Timing } from "../../../runtime/worker-lease/settings";
+import { replaceOnce } from "../planted-defects";
 import type { Endpoint } from "./consul-double";
-import { settingsWith, type LeaseSettings, type Timing } from "./program";
+import { settingsWith } from "./program";
 
 export const BUNDLE = bundleFile(join(__dirname, "..", "..", ".."), "worker-lease");
 /** How much faster than production time runs, in the wrapper and in the double of Consul. */
 export const SPEED = 4;
 /** Production's times, that much shorter: the session ends 5 s after its last renewal, its lock-delay is 3 s. TTL and lock-delay are written as they are, and the double divides them. */
-export const QUICK: Timing = {
+export const FAST_TIMING: Timing = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,
   renewEveryMs: 250,
@@ -21,14 +23,14 @@ export const QUICK: Timing = {
   stopGraceMs: 2_000,
 };
 
-export interface Line {
+export interface LogLine {
   readonly at: string;
   readonly level: string;
   readonly event: string;
   readonly message: string;
   readonly [field: string]: unknown;
 }
-export interface Run {
+export interface WorkerRun {
   readonly name: string;
   readonly run: string;
   readonly first: number;
@@ -37,7 +39,7 @@ export interface Run {
 
 export interface WrapperOptions {
   readonly runtime: string;
-  readonly endpoints: readonly Endpoint[];
+  readonly endpoints: readonly Pick<Endpoint, "url">[];
   /** Of the worker. @default "a" */
   readonly name?: string;
   /** @default one that ticks and ends with 7 when asked to */
@@ -52,17 +54,17 @@ export interface WrapperOptions {
 }
 
 /** Settings, token, scripts and records of one test. */
-export class Stage {
+export class Testbed {
   readonly path = mkdtempSync(join(tmpdir(), "gvfx-lease-"));
   readonly tokenFile = join(this.path, "token");
   private readonly wrappers: Wrapper[] = [];
 
   constructor() {
     chmodSync(this.path, 0o755);
-    this.token("token-of-the-test");
+    this.writeToken("token-of-the-test");
   }
 
-  token(text: string): void {
+  writeToken(text: string): void {
     writeFileSync(this.tokenFile, text);
   }
 
@@ -84,9 +86,9 @@ export class Stage {
   }
 
   /** Who ran from when to when, in milliseconds since the boot, in order. */
-  runs(): Run[] {
+  runs(): WorkerRun[] {
     const file = join(this.path, "ticks");
-    const runs = new Map<string, Run>();
+    const runs = new Map<string, WorkerRun>();
     for (const line of existsSync(file) ? readFileSync(file, "utf8").trimEnd().split("\n") : []) {
       const [name, run, seconds] = line.split(" ");
       const at = Number(seconds) * 1000;
@@ -96,7 +98,7 @@ export class Stage {
   }
 
   /** Names in the order in which they ran; an overlap, by 10 ms or more, is an error. */
-  oneByOne(): string[] {
+  assertSequentialRuns(): string[] {
     const runs = this.runs();
     runs.forEach((run, i) => {
       for (const later of runs.slice(i + 1))
@@ -113,25 +115,25 @@ export class Stage {
 }
 
 export class Wrapper {
-  readonly lines: Line[] = [];
+  readonly lines: LogLine[] = [];
   output = "";
   readonly ended: Promise<number | null>;
   readonly process: ChildProcess;
 
   constructor(
-    stage: Stage,
+    testbed: Testbed,
     {
       runtime,
       endpoints,
       name = "a",
-      command = stage.worker(),
+      command = testbed.worker(),
       settings = {},
       program,
       under = [],
       stdout,
     }: WrapperOptions,
   ) {
-    const file = join(stage.path, `settings-${readdirSync(stage.path).length}.json`);
+    const file = join(testbed.path, `settings-${readdirSync(testbed.path).length}.json`);
     const urls = endpoints.map(({ url }) => url);
     writeFileSync(
       file,
@@ -139,9 +141,9 @@ export class Wrapper {
         settingsWith({
           agents: urls.slice(0, 1),
           servers: urls.slice(1),
-          tokenFile: stage.tokenFile,
+          tokenFile: testbed.tokenFile,
           address: "127.0.0.1",
-          timing: QUICK,
+          timing: FAST_TIMING,
           ...settings,
         }),
       ),
@@ -158,7 +160,7 @@ export class Wrapper {
       this.output += chunk.toString();
       const lines = (rest + chunk.toString()).split("\n");
       rest = lines.pop() ?? "";
-      for (const line of lines) if (line.startsWith('{"at":')) this.lines.push(JSON.parse(line) as Line);
+      for (const line of lines) if (line.startsWith('{"at":')) this.lines.push(JSON.parse(line) as LogLine);
     });
     this.process.stderr?.on("data", (chunk: Buffer) => (this.output += chunk.toString()));
     this.ended = new Promise((resolve) => this.process.once("exit", (code) => resolve(code)));
@@ -173,14 +175,14 @@ export class Wrapper {
   }
 
   /** Until it has come to a phase so many times. */
-  reaches(phase: string, times = 1): Promise<void> {
+  waitForPhase(phase: string, times = 1): Promise<void> {
     return until(
       () => this.phases().filter((to) => to === phase).length >= times,
       () => `${phase}, ${times} times; it said\n${this.output}`,
     );
   }
 
-  line(event: string): Line | undefined {
+  line(event: string): LogLine | undefined {
     return this.lines.find((line) => line.event === event);
   }
 
@@ -194,7 +196,7 @@ export class Wrapper {
   }
 
   /** It and everyone below it, the lowest last. */
-  family(): number[] {
+  processTree(): number[] {
     const parents = readdirSync("/proc")
       .filter((name) => /^\d+$/.test(name))
       .flatMap((name) => {
@@ -220,7 +222,7 @@ export class Wrapper {
 
   /** PID of the program itself, below what stands before it. */
   program(): number {
-    const below = this.family().find((pid) =>
+    const below = this.processTree().find((pid) =>
       /(^|\/)(node|bun)$/.test(readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")[0]),
     );
     if (below === undefined) throw new Error(`no program below PID ${this.pid}; it said\n${this.output}`);
@@ -233,7 +235,7 @@ export class Wrapper {
   }
 
   async kill(): Promise<void> {
-    if (this.process.exitCode === null && this.process.signalCode === null) signalAll(this.family(), "SIGKILL");
+    if (this.process.exitCode === null && this.process.signalCode === null) signalAll(this.processTree(), "SIGKILL");
     await this.ended;
   }
 }
@@ -250,14 +252,8 @@ export function signalAll(pids: readonly number[], name: NodeJS.Signals): void {
 }
 
 /** A defect planted into the program: a text that must be there once, so it never goes stale unseen. */
-export function planted(text: string, by: string): (program: string) => string {
-  return (program) => {
-    if (program.split(text).length !== 2)
-      throw new Error(
-        `${JSON.stringify(text)} is ${program.split(text).length - 1} times in the program, and must be there once: adapt the planted defect`,
-      );
-    return program.replace(text, () => by);
-  };
+export function plantDefect(text: string, by: string): (program: string) => string {
+  return (program) => replaceOnce(program, { text, by }, "the program");
 }
 
 export async function until(holds: () => boolean, what: () => string, withinMs = 30_000): Promise<void> {
@@ -268,4 +264,4 @@ export async function until(holds: () => boolean, what: () => string, withinMs =
 export const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
 /** On the clock that the workers write, in milliseconds. */
-export const sinceBoot = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;
+export const readUptimeMs = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;

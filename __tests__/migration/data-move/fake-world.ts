@@ -1,5 +1,5 @@
 /** The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies. */
-import type { Halt } from "../../../runtime/guardian/halt-record.mjs";
+import type { Halt } from "../../../runtime/guardian/halt-record";
 import { createHash } from "node:crypto";
 import { TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
 import { setsKey } from "../../../scripts/migration/data-move/env-file";

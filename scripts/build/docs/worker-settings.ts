@@ -62,7 +62,7 @@ export const SETTINGS: readonly SettingRow[] = [
   },
   {
     name: "Consul session",
-    where: "runtime/worker-lease/consul.mjs",
+    where: "runtime/worker-lease/consul.ts",
     why: "with the default health check, gossip can invalidate a session that is being renewed",
     value: () => "NodeChecks [], behaviour release",
   },

@@ -1,9 +1,8 @@
 /** The programs and assets that job files read with file(). */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { programModules } from "../../../constructs/jobs/program";
 import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/runtime-bundle.cjs";
-import { screenSources } from "../../../constructs/metrics/job";
+import { chartLibraryFiles } from "../../../constructs/metrics/dashboard-files";
 import { SOURCES } from "../../../environments/place";
 import type { FileReferences } from "./job";
 import { quote } from "./syntax";
@@ -13,12 +12,10 @@ const fileCall = (path: string): string => `file(${quote(relative(process.cwd(),
 
 /** @param out receives the bundles if the platform's own folder is read-only */
 export function collectFileReferences(out: string): FileReferences {
-  const references = new Map(Object.values(screenSources()).map(referenceAsset));
-  for (const [name, text] of Object.entries(programModules("guardian")))
-    references.set(text, fileCall(join(SOURCES, "runtime/guardian", name)));
+  const references = new Map(Object.values(chartLibraryFiles()).map(referenceAsset));
   for (const name of Object.keys(BUNDLES) as BundleName[]) {
     const { text, file } = loadBundle(SOURCES, name);
-    const path = file ?? join(out, `${name}.mjs`);
+    const path = file ?? join(out, BUNDLES[name].output);
     if (!file) writeFileSync(path, text);
     references.set(text, fileCall(path));
   }

@@ -2,7 +2,7 @@
  * Derives past events from Nomad's retained history: lost nodes, jobs without a running allocation, and deploys.
  * Performs no I/O.
  */
-import { formatOomKill } from "../../../runtime/guardian/oom-kills.mjs";
+import { formatOomKill } from "../../../runtime/guardian/oom-kills";
 import type { NomadHistory, PastAllocation, PastEvent } from "../../systems/nomad/history";
 import { groupBy } from "../../command/collections";
 

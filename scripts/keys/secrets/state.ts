@@ -5,7 +5,7 @@
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { needsToken } from "../../../runtime/guardian/destination.mjs";
+import { needsToken } from "../../../runtime/guardian/destination";
 import { SecretDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { derivationOf } from "./values";
 

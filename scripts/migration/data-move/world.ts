@@ -2,7 +2,7 @@
  * Interfaces to the systems that a data move inspects and changes. world/ implements them for real machines, and tests
  * implement them in memory.
  */
-import type { Halt } from "../../../runtime/guardian/halt-record.mjs";
+import type { Halt } from "../../../runtime/guardian/halt-record";
 import type { HeldClaim } from "../../procedure/claims";
 import type { Side } from "../../systems/sides";
 import type { SnapshotReport, TableDiff } from "../../data/snapshot/types";

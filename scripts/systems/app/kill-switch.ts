@@ -13,7 +13,7 @@ import {
   SWITCH_REASON_PREFIX,
   type Halt,
   type KillSwitch,
-} from "../../../runtime/guardian/halt-record.mjs";
+} from "../../../runtime/guardian/halt-record";
 import { requireJson } from "../http";
 import type { SqlDatabase } from "../legacy/psql";
 import type { Side } from "../sides";

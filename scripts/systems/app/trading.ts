@@ -3,7 +3,7 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import { FALLBACK_CONFIG } from "../../../runtime/guardian/halt-record.mjs";
+import { FALLBACK_CONFIG } from "../../../runtime/guardian/halt-record";
 import { request, UnexpectedResponse, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
 

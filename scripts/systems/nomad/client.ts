@@ -1,6 +1,6 @@
 /** Client for Nomad's cluster and job status. It uses stale reads, which work without a leader. */
 import { z } from "zod";
-import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
+import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
 

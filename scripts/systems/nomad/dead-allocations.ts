@@ -3,7 +3,7 @@
  * (docs/decisions/0011-system-jobs.md); the guardian does, if it is running.
  */
 import { z } from "zod";
-import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills.mjs";
+import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills";
 import { parseBody, type NomadApi } from "./api";
 import { formatTaskEvent, type Allocation } from "./schemas";
 

@@ -1,6 +1,6 @@
 /** Explains a failed Nomad deployment with its job version, health checks, failed allocations and their task events. */
 import { z } from "zod";
-import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
+import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import type { NomadApi } from "./api";
 import { allocationsSchema, deploymentSchema, formatTaskEvent } from "./schemas";
 

@@ -3,7 +3,7 @@
  * and ten events per node.
  */
 import { z } from "zod";
-import { findOomKills, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
+import { findOomKills, type OomKill } from "../../../runtime/guardian/oom-kills";
 import type { NomadApi } from "./api";
 import { allocationsSchema, nodesSchema, deploymentSchema } from "./schemas";
 

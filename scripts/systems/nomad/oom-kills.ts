@@ -1,6 +1,6 @@
 /** Reports recent out-of-memory kills, including those of tasks that have since restarted. */
 import { Duration } from "../../../contracts/units";
-import { formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills.mjs";
+import { formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import type { NomadAllocation } from "./client";
 
 const RECENT = Duration.hours(24);

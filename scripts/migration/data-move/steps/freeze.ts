@@ -2,7 +2,7 @@
  * The steps that stop all writes, in an order that leaves no work half done: halt trading, settle open orders, stop the
  * worker, stop the API.
  */
-import { formatSwitchReason, parseSwitchReason } from "../../../../runtime/guardian/halt-record.mjs";
+import { formatSwitchReason, parseSwitchReason } from "../../../../runtime/guardian/halt-record";
 import { pollUntil } from "../../../command/poll";
 import { RL_OPS_KEY, TIMESCALE_SWITCHES, effectiveValues } from "../../../systems/legacy/variables";
 import { UserError } from "../../../command/errors";

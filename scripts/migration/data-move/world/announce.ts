@@ -1,5 +1,5 @@
 /** Announces the start of a freeze to the receivers of the guardian's alerts, in the guardian's alert format. */
-import { needsToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/destination.mjs";
+import { needsToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/destination";
 import { request } from "../../../systems/http";
 import type { World } from "../world";
 

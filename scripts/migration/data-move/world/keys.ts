@@ -3,7 +3,7 @@
  * move's evidence.
  */
 import type { KvPaths } from "../../../../contracts/kv";
-import { findHalt, parseRecord } from "../../../../runtime/guardian/halt-record.mjs";
+import { findHalt, parseRecord } from "../../../../runtime/guardian/halt-record";
 import { AccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-rights";

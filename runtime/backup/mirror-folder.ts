@@ -1,0 +1,121 @@
+/** The objects in a stream's folder, and the time up to which they are complete. */
+import { createHash, randomUUID } from "node:crypto";
+import { existsSync, mkdirSync, rmSync, statfsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import type { ObjectVersion } from "./mirror-events";
+import type { S3 } from "./s3";
+import { readValue, replaceFile, syncFolder } from "./stream-files";
+
+/** Small objects spend their time waiting for a response or for the disk. */
+const CONCURRENCY = 8;
+
+export class MirrorFolder {
+  private readonly objects: string;
+  private readonly incoming: string;
+  /** Bytes of the downloads in progress. */
+  #promised = 0;
+  /** An earlier process may have died before it synced its objects. */
+  #unsynced = true;
+
+  /** @param folder of the stream; never created here, so that a deleted stream stays deleted */
+  constructor(
+    private readonly folder: string,
+    private readonly reserveBytes: number,
+  ) {
+    this.objects = join(folder, "objects");
+    this.incoming = join(folder, "incoming");
+    rmSync(this.incoming, { recursive: true, force: true });
+    for (const path of [this.objects, this.incoming]) if (!existsSync(path)) mkdirSync(path, { mode: 0o700 });
+  }
+
+  /**
+   * From when on objects may be missing.
+   * @param now by the data node's clock
+   * @returns by the same clock
+   */
+  missingSince(now: number): number {
+    const until = readValue(this.folder, "objects-until");
+    // Without a readable time, everything since the stream began is checked. Its base backup holds the older objects.
+    const since = Date.parse(until ?? "") || now - (Date.now() - statSync(join(this.folder, "stream.json")).mtimeMs);
+    return Math.min(since, now);
+  }
+
+  /** Downloads the versions that are not here yet. */
+  async add(s3: S3, versions: AsyncGenerator<ObjectVersion>): Promise<void> {
+    const work = async () => {
+      for await (const version of versions) await this.#download(s3, version);
+    };
+    // A failure closes the shared generator. No download may outlive this call.
+    const results = await Promise.allSettled(Array.from({ length: CONCURRENCY }, work));
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+  }
+
+  /** Declares that every object written before `until` has been added. */
+  async advance(until: number): Promise<void> {
+    if (this.#unsynced) {
+      await syncFolder(this.objects);
+      await syncFolder(this.folder);
+      this.#unsynced = false;
+    }
+    await replaceFile(
+      join(this.folder, "objects-until"),
+      [Buffer.from(`${new Date(until).toISOString()}\n`)],
+      this.#temporary(),
+    );
+  }
+
+  async #download(s3: S3, version: ObjectVersion): Promise<void> {
+    const { bucket, key, versionId, modified } = version;
+    const file = join(
+      this.objects,
+      `${modified}-${createHash("sha256")
+        .update(JSON.stringify([bucket, key, versionId]))
+        .digest("hex")
+        .slice(0, 32)}`,
+    );
+    if (existsSync(`${file}.json`) && existsSync(file)) return;
+    this.#requireRoom(version.size);
+    this.#promised += version.size;
+    try {
+      const response = await s3.object(bucket, version);
+      const hash = createHash("sha256");
+      let size = 0;
+      async function* checked(): AsyncGenerator<Buffer> {
+        for await (const chunk of response) {
+          hash.update(chunk);
+          size += chunk.length;
+          yield chunk;
+        }
+        if (size !== version.size)
+          throw new Error(`MinIO announced ${version.size} bytes of ${bucket}/${key} and sent ${size}`);
+      }
+      this.#unsynced = true;
+      await replaceFile(file, checked(), this.#temporary());
+      const description = {
+        bucket,
+        key,
+        versionId,
+        modified: new Date(modified).toISOString(),
+        size,
+        sha256: hash.digest("hex"),
+        contentType: response.headers["content-type"],
+      };
+      await replaceFile(`${file}.json`, [Buffer.from(`${JSON.stringify(description)}\n`)], this.#temporary());
+    } finally {
+      this.#promised -= version.size;
+    }
+  }
+
+  #requireRoom(bytes: number): void {
+    const { bavail, bsize } = statfsSync(this.folder);
+    if (bavail * bsize - this.#promised - bytes >= this.reserveBytes) return;
+    const mib = (n: number) => Math.floor(n / 2 ** 20);
+    throw new Error(
+      `not enough disk space for the next object (${mib(bytes)} MiB): ${mib(bavail * bsize)} MiB are free on the backup volume, and ${mib(this.reserveBytes)} MiB are reserved for Nomad and Consul. Fix: free space on the backup node (docs/guides/backup.md)`,
+    );
+  }
+
+  #temporary(): string {
+    return join(this.incoming, randomUUID());
+  }
+}

@@ -1,0 +1,105 @@
+/** Mirrors new object versions into the current stream's folder. Buckets are listed only when events may be missing. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe } from "../guardian/http";
+import { subscribe, type ObjectVersion } from "./mirror-events";
+import { MirrorFolder } from "./mirror-folder";
+import type { MirrorSettings } from "./mirror-settings";
+import { S3, type S3Key } from "./s3";
+import { currentStream, readValue } from "./stream-files";
+
+/** Between two markers. It adds to the age of the recovery point. */
+const TICK_MS = 1_000;
+/** A version gets its time shortly before a listing shows it, and the data node's clock may be corrected. */
+const LISTING_MARGIN_MS = 60_000;
+/** Each attempt lists all buckets, so a lasting failure, such as a full disk, is retried at most this rarely. */
+const LONGEST_PAUSE_MS = 30_000;
+
+export class Mirror {
+  /** Why `objects-until` does not advance. */
+  problem: string | undefined = undefined;
+  /** Listings since `objects-until` last advanced. */
+  #listings = 0;
+
+  constructor(
+    private readonly settings: MirrorSettings,
+    private readonly key: S3Key,
+    private readonly log: (message: string) => void,
+  ) {}
+
+  async run(): Promise<never> {
+    for (;;) {
+      const connection = new AbortController();
+      const listings = this.#listings;
+      try {
+        const id = this.#openStream();
+        if (id !== undefined) await this.#follow(id, connection);
+      } catch (error) {
+        const cause = connection.signal.reason ?? error;
+        const fix = [403, 404].includes(cause.status)
+          ? ". Fix: if this lasts, deploy data-plane, which creates the marker's bucket and the backup's policy"
+          : "";
+        const problem = `objects are not mirrored: ${describe(cause)}${fix}`;
+        if (problem !== this.problem) this.log(problem);
+        this.problem = problem;
+      } finally {
+        connection.abort();
+      }
+      await sleep(
+        this.#listings > listings ? Math.min(TICK_MS * 2 ** (this.#listings - 1), LONGEST_PAUSE_MS) : TICK_MS / 2,
+      );
+    }
+  }
+
+  /** @returns the current stream's id, unless it has ended */
+  #openStream(): string | undefined {
+    const stream = currentStream(this.settings.streamsFolder);
+    return stream && readValue(stream.folder, "ended") === undefined ? stream.id : undefined;
+  }
+
+  /** Follows one stream over one connection, until either ends. */
+  async #follow(id: string, connection: AbortController): Promise<never> {
+    const { streamsFolder, objectstore, buckets, reserveBytes } = this.settings;
+    const folder = new MirrorFolder(`${streamsFolder}/${id}`, reserveBytes);
+    const s3 = new S3({ endpoint: objectstore, ...this.key }, connection.signal);
+    // On a timer, so that a long download does not hold up the next stream.
+    const watch = setInterval(() => {
+      try {
+        if (this.#openStream() !== id) throw new Error(`the stream ${id} has ended`);
+      } catch (error) {
+        connection.abort(error);
+      }
+    }, TICK_MS / 2);
+    connection.signal.addEventListener("abort", () => clearInterval(watch));
+
+    const nextBatch = await subscribe(s3, this.settings, connection);
+    for (let first = true; ; first = false) {
+      const started = performance.now();
+      const { until, versions, complete } = await nextBatch();
+      if (first || !complete) {
+        const since = folder.missingSince(until) - LISTING_MARGIN_MS;
+        this.log(
+          `stream ${id}: listing versions since ${new Date(since).toISOString()} after ${first ? "connecting" : "a burst of events"}`,
+        );
+        this.#listings += 1;
+        await folder.add(s3, listVersions(s3, buckets, since));
+      }
+      if (versions.length > 0) await folder.add(s3, each(versions));
+      await folder.advance(until);
+      if (this.problem !== undefined) this.log(`stream ${id}: objects are mirrored again`);
+      this.problem = undefined;
+      this.#listings = 0;
+      await sleep(Math.max(0, TICK_MS - (performance.now() - started)));
+    }
+  }
+}
+
+/** Noncurrent versions too: a row may name an object that was deleted since. */
+async function* listVersions(s3: S3, buckets: readonly string[], since: number): AsyncGenerator<ObjectVersion> {
+  for (const bucket of buckets)
+    for await (const { versions } of s3.keys(bucket))
+      for (const version of versions) if (!version.marker && version.modified >= since) yield { bucket, ...version };
+}
+
+async function* each(versions: readonly ObjectVersion[]): AsyncGenerator<ObjectVersion> {
+  yield* versions;
+}

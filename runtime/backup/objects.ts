@@ -1,0 +1,213 @@
+/**
+ * Copies every object that a dumped row may name: those that are there now, and
+ * those that were deleted since the dump began. Objects are written before the row
+ * that names them, and the buckets keep what was deleted: nothing is missing.
+ */
+import { createHash } from "node:crypto";
+import { createWriteStream, mkdirSync, rmSync, statfsSync, writeFileSync, appendFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { Transform } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import type { S3, Version } from "./s3";
+
+/** Small objects spend their time waiting for an answer; more at once would take disk and network from the app. */
+const AT_ONCE = 8;
+const TRIES = 4;
+/** After the first failure; then twice, then four times as long: what restarts is back by then. */
+const FIRST_PAUSE_MS = 1_000;
+/** Lines that are written together; keeps memory flat. */
+const BATCH = 512;
+
+export interface Line {
+  bucket: string;
+  key: string;
+  size: number;
+  sha256: string;
+  contentType?: string;
+  deleted?: true;
+}
+
+export interface BucketCount {
+  objects: number;
+  bytes: number;
+  deletedSinceStart: number;
+  digest: string;
+}
+
+interface SelectedVersion {
+  version: Version;
+  deleted: boolean;
+}
+
+interface CopyOptions {
+  folder: string;
+  /** File that gets a line for each object. */
+  inventory: string;
+  deletedAfter: number;
+  /** Free space that is left on the disk of `folder`. */
+  reserveBytes: number;
+  pauseMs?: number;
+  log: (message: string) => void;
+}
+
+/**
+ * The version of a key that belongs into the backup.
+ * @param versions newest first
+ * @param deletedAfter epoch milliseconds
+ * @returns undefined: it was gone before the dump began
+ */
+export function wanted(versions: readonly Version[], deletedAfter: number): SelectedVersion | undefined {
+  const [current] = versions;
+  if (current === undefined) return undefined;
+  if (!current.marker) return { version: current, deleted: false };
+  if (current.modified < deletedAfter) return undefined;
+  const version = versions.find(({ marker }) => !marker);
+  return version && { version, deleted: true };
+}
+
+/** Why a key cannot be a file's path below its bucket's folder; undefined when it can. */
+export function unsafeKey(key: string): string | undefined {
+  if (key.length === 0 || key.includes("\0")) return "it is empty or holds a zero byte";
+  const parts = key.split("/");
+  if (parts.some((part) => part === "" || part === "." || part === "..")) return "a part of it is empty or dots alone";
+  if (parts.some((part) => Buffer.byteLength(part) > 255)) return "a part of it is longer than a file's name may be";
+  return undefined;
+}
+
+export async function copyObjects(
+  s3: S3,
+  buckets: readonly string[],
+  { folder, inventory, deletedAfter, reserveBytes, pauseMs = FIRST_PAUSE_MS, log }: CopyOptions,
+): Promise<Record<string, BucketCount>> {
+  rmSync(folder, { recursive: true, force: true });
+  writeFileSync(inventory, "", { mode: 0o600 });
+  const counts: Record<string, BucketCount> = {};
+  for (const bucket of buckets) {
+    mkdirSync(join(folder, bucket), { recursive: true, mode: 0o700 });
+    const count = { objects: 0, bytes: 0, deletedSinceStart: 0 };
+    const digest = createHash("sha256");
+    const copy = async (batch: SelectedVersion[]) => {
+      room(
+        folder,
+        batch.reduce((bytes, { version }) => bytes + version.size, 0),
+        reserveBytes,
+      );
+      const lines = await together(batch, async ({ version, deleted }): Promise<Line> => {
+        const { sha256, contentType } = await patiently(
+          () => download(s3, bucket, version, join(folder, bucket, version.key)),
+          pauseMs,
+          (error) => log(`${bucket}/${version.key}: ${error}; again`),
+        );
+        return {
+          bucket,
+          key: version.key,
+          size: version.size,
+          sha256,
+          ...(contentType ? { contentType } : {}),
+          ...(deleted ? { deleted: true } : {}),
+        };
+      });
+      for (const line of lines) {
+        count.objects += 1;
+        count.bytes += line.size;
+        count.deletedSinceStart += Number(line.deleted ?? false);
+      }
+      const text = lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+      digest.update(text);
+      appendFileSync(inventory, text);
+    };
+    let batch: SelectedVersion[] = [];
+    for await (const { key, versions } of s3.keys(bucket)) {
+      const object = wanted(versions, deletedAfter);
+      if (!object) continue;
+      const unsafe = unsafeKey(key);
+      if (unsafe)
+        throw new Error(
+          `the object ${JSON.stringify(key)} of ${bucket} cannot be kept as a file: ${unsafe}; Convex writes no such key, so find out who did, and delete or rename it`,
+        );
+      batch.push(object);
+      if (batch.length >= BATCH) {
+        await copy(batch);
+        batch = [];
+      }
+    }
+    await copy(batch);
+    counts[bucket] = { ...count, digest: digest.digest("hex") };
+    log(
+      `${bucket}: ${count.objects} objects, ${count.bytes} bytes${count.deletedSinceStart ? `, ${count.deletedSinceStart} of them deleted since the dump began` : ""}`,
+    );
+  }
+  return counts;
+}
+
+/**
+ * @param bytes that are about to be written
+ * @throws when less than the reserve would be left
+ */
+function room(folder: string, bytes: number, reserve: number): void {
+  const { bavail, bsize } = statfsSync(folder);
+  const free = bavail * bsize;
+  if (free - bytes >= reserve) return;
+  const mib = (n: number) => Math.floor(n / 2 ** 20);
+  throw new Error(
+    `not enough disk space for the next objects (${mib(bytes)} MiB): ${mib(free)} MiB are free on the disk of Nomad's data folder, and ${mib(reserve)} MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give it a larger disk`,
+  );
+}
+
+async function download(
+  s3: S3,
+  bucket: string,
+  version: Version,
+  file: string,
+): Promise<Pick<Line, "sha256" | "contentType">> {
+  const answer = await s3.object(bucket, version);
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  const hash = createHash("sha256");
+  let size = 0;
+  const counting = new Transform({
+    transform(chunk, _encoding, done) {
+      hash.update(chunk);
+      size += chunk.length;
+      done(null, chunk);
+    },
+  });
+  await pipeline(answer, counting, createWriteStream(file, { mode: 0o600 }));
+  if (size !== version.size) throw new Error(`MinIO listed ${version.size} bytes and gave ${size}`);
+  const contentType = answer.headers["content-type"];
+  return { sha256: hash.digest("hex"), contentType };
+}
+
+/** Several at once, the results in order. */
+async function together<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = new Array(items.length);
+  let next = 0;
+  let failed = false;
+  await Promise.all(
+    Array.from({ length: Math.min(AT_ONCE, items.length) }, async () => {
+      while (next < items.length && !failed) {
+        const at = next++;
+        try {
+          results[at] = await work(items[at]);
+        } catch (error) {
+          failed = true;
+          throw error;
+        }
+      }
+    }),
+  );
+  return results;
+}
+
+async function patiently<R>(work: () => Promise<R>, pauseMs: number, report: (reason: string) => void): Promise<R> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await work();
+    } catch (error) {
+      const { status, message } = error as { status?: number; message: string };
+      // 4xx is the answer, and stays so.
+      if (attempt === TRIES || (status !== undefined && status < 500)) throw error;
+      report(message);
+      await new Promise((resolve) => setTimeout(resolve, pauseMs * 2 ** (attempt - 1)));
+    }
+  }
+}

@@ -1,0 +1,226 @@
+/** The part of S3 that the backup uses: it lists a bucket's versions, reads one of them as a stream, and writes the mirror's marker. */
+import * as http from "node:http";
+import * as https from "node:https";
+import { AwsV4Signer } from "aws4fetch";
+
+/** S3's own limit for one answer. */
+const PAGE = 1000;
+/** After this much silence the connection counts as lost: MinIO sends what it has at once. */
+const SILENCE_MS = 60_000;
+const LONGEST_ANSWER = 16 * 2 ** 20;
+
+export interface Version {
+  key: string;
+  versionId: string;
+  latest: boolean;
+  marker: boolean;
+  modified: number;
+  size: number;
+}
+
+type VersionReference = Pick<Version, "key" | "versionId">;
+
+export interface S3Key {
+  keyId: string;
+  secret: string;
+}
+
+export interface S3Access extends S3Key {
+  endpoint: string;
+}
+
+/** @param text of an XML element */
+function decoded(text: string): string {
+  return text.replace(
+    /&(?:lt|gt|quot|apos|amp|#(\d+)|#x([0-9a-fA-F]+));/g,
+    (entity, decimal?: string, hex?: string) => {
+      if (decimal) return String.fromCodePoint(Number(decimal));
+      if (hex) return String.fromCodePoint(parseInt(hex, 16));
+      return (
+        {
+          "&lt;": "<",
+          "&gt;": ">",
+          "&quot;": '"',
+          "&apos;": "'",
+          "&amp;": "&",
+        } as Record<string, string>
+      )[entity];
+    },
+  );
+}
+
+function element(xml: string, name: string): string | undefined {
+  const found = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml);
+  return found ? decoded(found[1]) : undefined;
+}
+
+const unescaped = (text: string): string => decodeURIComponent(text.replaceAll("+", "%20"));
+
+/** One page of ListObjectVersions. Its lists are flat, so it takes no parser. */
+export function parsePage(xml: string): { versions: Version[]; next: VersionReference | undefined } {
+  if (!xml.includes("<ListVersionsResult")) throw new Error("MinIO returned an invalid version listing");
+  // The request asks for it, since XML cannot hold every character of a key. A server that does not support it leaves this element out.
+  const inUrlEncoding = element(xml, "EncodingType") === "url";
+  const keyOf = (body: string, name: string) => {
+    const text = element(body, name);
+    return text !== undefined && inUrlEncoding ? unescaped(text) : text;
+  };
+  const versions = [...xml.matchAll(/<(Version|DeleteMarker)>(.*?)<\/\1>/gs)].map(([, kind, body]) => {
+    const key = keyOf(body, "Key");
+    const modified = Date.parse(element(body, "LastModified") ?? "");
+    if (key === undefined || Number.isNaN(modified)) throw new Error("MinIO listed a version without a key or a time");
+    return {
+      key,
+      versionId: element(body, "VersionId") ?? "null",
+      latest: element(body, "IsLatest") === "true",
+      marker: kind === "DeleteMarker",
+      modified,
+      size: Number(element(body, "Size") ?? 0),
+    };
+  });
+  if (element(xml, "IsTruncated") !== "true") return { versions, next: undefined };
+  const key = keyOf(xml, "NextKeyMarker");
+  if (key === undefined) throw new Error("MinIO truncated its version listing without a continuation marker");
+  return { versions, next: { key, versionId: element(xml, "NextVersionIdMarker") ?? "" } };
+}
+
+/** @param path of a key: each part by itself */
+const encodedKey = (path: string): string =>
+  path
+    .split("/")
+    .map((part) =>
+      encodeURIComponent(part).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`),
+    )
+    .join("/");
+
+export class S3 {
+  readonly endpoint: string;
+  private readonly keyId: string;
+  private readonly secret: string;
+  private readonly signal: AbortSignal | undefined;
+  private readonly transport: typeof http | typeof https;
+  private readonly agent: http.Agent;
+  /** Requests in progress. */
+  readonly #cancels = new Set<(reason: Error) => void>();
+
+  /** @param signal ends every request, and closes the connections */
+  constructor({ endpoint, keyId, secret }: S3Access, signal?: AbortSignal) {
+    this.endpoint = endpoint.replace(/\/$/, "");
+    this.keyId = keyId;
+    this.secret = secret;
+    this.signal = signal;
+    this.transport = endpoint.startsWith("https:") ? https : http;
+    this.agent = new this.transport.Agent({ keepAlive: true });
+    signal?.addEventListener("abort", () => {
+      for (const cancel of this.#cancels) cancel(signal.reason);
+      this.agent.destroy();
+    });
+  }
+
+  /** @returns an answer with status 200, its body not read yet */
+  get(pathAndQuery: string): Promise<http.IncomingMessage> {
+    return this.#request("GET", pathAndQuery);
+  }
+
+  async put(bucket: string, key: string, body: string): Promise<void> {
+    await text(await this.#request("PUT", `/${bucket}/${encodedKey(key)}`, body));
+  }
+
+  async #request(method: string, pathAndQuery: string, body?: string): Promise<http.IncomingMessage> {
+    const signer = new AwsV4Signer({
+      url: `${this.endpoint}${pathAndQuery}`,
+      method,
+      accessKeyId: this.keyId,
+      secretAccessKey: this.secret,
+      service: "s3",
+      region: "us-east-1",
+    });
+    const { url, headers } = await signer.sign();
+    if (body !== undefined) headers.set("content-length", String(Buffer.byteLength(body)));
+    this.signal?.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const sent = this.transport.request(
+        url,
+        { method, headers: Object.fromEntries(headers), agent: this.agent, timeout: SILENCE_MS },
+        (answer) => {
+          if (answer.statusCode === 200) return resolve(answer);
+          text(answer).then(
+            (xml) =>
+              reject(
+                Object.assign(
+                  new Error(
+                    `MinIO at ${this.endpoint} answered ${answer.statusCode}${element(xml, "Code") ? ` (${element(xml, "Code")}: ${element(xml, "Message") ?? ""})` : ""}`,
+                  ),
+                  { status: answer.statusCode },
+                ),
+              ),
+            reject,
+          );
+        },
+      );
+      const cancel = (reason: Error) => {
+        reject(reason);
+        sent.destroy(reason);
+      };
+      this.#cancels.add(cancel);
+      sent.once("close", () => this.#cancels.delete(cancel));
+      sent.once("timeout", () => cancel(new Error(`MinIO at ${this.endpoint} was silent for ${SILENCE_MS / 1000} s`)));
+      sent.on("error", reject);
+      sent.end(body);
+    });
+  }
+
+  /** @returns whether deleted objects are kept */
+  async versioned(bucket: string): Promise<boolean> {
+    return element(await text(await this.get(`/${bucket}?versioning=`)), "Status") === "Enabled";
+  }
+
+  /** The versions of each key, newest first; keys in the order of their bytes. */
+  async *keys(bucket: string): AsyncGenerator<{ key: string; versions: Version[] }> {
+    let held: Version[] = [];
+    let from: VersionReference | undefined;
+    do {
+      const query = new URLSearchParams({
+        "encoding-type": "url",
+        "max-keys": String(PAGE),
+        versions: "",
+        ...(from ? { "key-marker": from.key, "version-id-marker": from.versionId } : {}),
+      });
+      const page = parsePage(await text(await this.get(`/${bucket}?${query.toString().replaceAll("+", "%20")}`)));
+      if (page.next && page.versions.length === 0)
+        throw new Error(`MinIO returned an empty, truncated listing of ${bucket}`);
+      const byKey = new Map<string, Version[]>();
+      for (const version of [...held, ...page.versions])
+        byKey.set(version.key, [...(byKey.get(version.key) ?? []), version]);
+      const keys = [...byKey.keys()].sort(byBytes);
+      // The last key's list may go on with the next page.
+      held = page.next ? (byKey.get(keys[keys.length - 1]) ?? []) : [];
+      for (const key of page.next ? keys.slice(0, -1) : keys)
+        yield { key, versions: newestFirst(byKey.get(key) ?? []) };
+      from = page.next;
+    } while (from);
+  }
+
+  object(bucket: string, { key, versionId }: VersionReference): Promise<http.IncomingMessage> {
+    return this.get(`/${bucket}/${encodedKey(key)}?versionId=${encodeURIComponent(versionId)}`);
+  }
+}
+
+export function byBytes(a: string, b: string): number {
+  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+}
+
+function newestFirst(versions: Version[]): Version[] {
+  return [...versions].sort((a, b) => Number(b.latest) - Number(a.latest) || b.modified - a.modified);
+}
+
+async function text(answer: http.IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of answer) {
+    size += chunk.length;
+    if (size > LONGEST_ANSWER) throw new Error(`MinIO's answer exceeds ${LONGEST_ANSWER} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString("utf8");
+}

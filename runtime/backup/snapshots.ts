@@ -1,0 +1,55 @@
+/** What a repository can restore, from the table of its snapshots that the task restic leaves (constructs/jobs/backup-retention.ts). */
+
+export interface Snapshot {
+  kind?: string;
+  run?: string;
+  stream?: string;
+  from?: string;
+  until?: string;
+  started?: string;
+}
+
+interface RecoverableRange {
+  stream: string | undefined;
+  from: string;
+  until: string;
+}
+
+export function parseSnapshots(table = ""): Snapshot[] {
+  return table
+    .split("\n")
+    .filter(Boolean)
+    .map((line) => {
+      const [, , kind, run, stream, from, until, started] = line
+        .split(" ")
+        .map((value) => (value === "-" ? undefined : value));
+      return { kind, run, stream, from, until, started };
+    });
+}
+
+export function latest(times: readonly (string | undefined)[]): string | undefined {
+  return times.filter((time) => time !== undefined).sort((a, b) => Date.parse(b) - Date.parse(a))[0];
+}
+
+/** A stream snapshot restores nothing without its base. */
+function ranges(snapshots: readonly Snapshot[]): RecoverableRange[] {
+  return snapshots.flatMap(({ kind, run, stream, from }) => {
+    const until = latest(snapshots.filter((other) => other.run === run).map((other) => other.until));
+    return kind === "base" && from && until ? [{ stream, from, until }] : [];
+  });
+}
+
+export function newestPoint(snapshots: readonly Snapshot[]): string | undefined {
+  return latest([...snapshots.map(({ started }) => started), ...ranges(snapshots).map(({ until }) => until)]);
+}
+
+/** Start of a stream's newest unbroken range. */
+export function recoverableFrom(snapshots: readonly Snapshot[], stream: string): string | undefined {
+  const [newest, ...older] = ranges(snapshots)
+    .filter((range) => range.stream === stream)
+    .sort((a, b) => Date.parse(b.from) - Date.parse(a.from));
+  return older.reduce(
+    (start, { from, until }) => (Date.parse(until) >= Date.parse(start) ? from : start),
+    newest?.from,
+  );
+}

@@ -1,0 +1,47 @@
+/** Formats values and times for the dashboard. */
+import type { Panel } from "../../constructs/metrics/screen";
+
+const UNITS: readonly (readonly [string, number])[] = [
+  ["d", 86_400],
+  ["h", 3600],
+  ["min", 60],
+  ["s", 1],
+];
+
+/** @returns in its two largest units */
+export function formatDuration(seconds: number): string {
+  if (seconds > 0 && seconds < 1) return `${Math.round(seconds * 1000)} ms`;
+  const whole = Math.round(seconds);
+  const first = UNITS.findIndex(([, size]) => whole >= size);
+  if (first < 0) return "0 s";
+  const [[unit, size], next] = UNITS.slice(first);
+  const rest = next ? Math.floor((whole % size) / next[1]) : 0;
+  return `${Math.floor(whole / size)} ${unit}${rest > 0 ? ` ${rest} ${next[0]}` : ""}`;
+}
+
+const DAY: Intl.DateTimeFormatOptions = { month: "short", day: "numeric" };
+const MINUTE: Intl.DateTimeFormatOptions = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
+const SECOND: Intl.DateTimeFormatOptions = { ...MINUTE, second: "2-digit" };
+
+/** @param at Unix time */
+export const formatTime = (at: number): string => new Date(at * 1000).toLocaleString(undefined, { ...DAY, ...SECOND });
+
+/**
+ * @param times evenly spaced
+ * @returns axis labels, precise enough to differ
+ */
+export function formatTicks(times: readonly number[]): string[] {
+  const spacing = times[1] - times[0];
+  const options = spacing >= 86_400 ? DAY : spacing < 60 ? SECOND : MINUTE;
+  return times.map((at) => new Date(at * 1000).toLocaleString(undefined, options));
+}
+
+export const FORMATS: Readonly<Record<Panel["unit"], (value: number) => string>> = {
+  seconds: formatDuration,
+  days: (value) => `${Math.round(value)} d`,
+  bytes: (value) => (value < 2 ** 30 ? `${Math.round(value / 2 ** 20)} MiB` : `${(value / 2 ** 30).toFixed(1)} GiB`),
+  percent: (value) => `${value.toFixed(value < 10 ? 1 : 0)} %`,
+  perSecond: (value) => `${value.toFixed(value < 10 ? 1 : 0)}/s`,
+  count: (value) => String(Math.round(value)),
+  yes: (value) => (value > 0 ? "yes" : "no"),
+};

@@ -1,0 +1,106 @@
+/** Draws one panel with uPlot. */
+import type { Panel } from "../../constructs/metrics/screen";
+import { FORMATS, formatTicks } from "./format";
+import type { Series, TimelineEvent, TimeWindow } from "./timeline";
+
+const COLOURS = ["#2f6fde", "#e07b00", "#2a9d55", "#c2367f", "#7a5cd6", "#0f97a8", "#9a7a00", "#c0492b", "#6b7688"];
+
+/** @param place follows the panel's heading */
+export function drawGraph(
+  { title, by, unit, limit }: Panel,
+  found: readonly Series[],
+  events: readonly TimelineEvent[],
+  { from, to, step }: TimeWindow,
+  place: HTMLElement,
+): void {
+  const times = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => from + index * step);
+  const nameOf = ({ metric }: Series) => (by ? (metric[by] ?? "") : "value");
+  const sorted = [...found].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  const names = sorted.map(nameOf);
+  const rows = sorted.map(({ values }) => {
+    const at = new Map(values.map(([time, value]) => [time, Number(value)]));
+    // A ratio without requests is NaN.
+    return times.map((time) => at.get(time) ?? NaN).map((value) => (Number.isFinite(value) ? value : null));
+  });
+  place.previousElementSibling?.replaceChildren(`${title}: ${formatLatest(unit, names, rows)}`);
+  place.replaceChildren();
+  if (sorted.length === 0) {
+    place.append(Object.assign(document.createElement("p"), { className: "nothing", textContent: "No data" }));
+    return;
+  }
+  const format = FORMATS[unit];
+  const style = getComputedStyle(document.documentElement);
+  const axis = {
+    stroke: style.getPropertyValue("--quiet"),
+    grid: { stroke: style.getPropertyValue("--line"), width: 1 },
+  };
+  const stepped = unit === "yes" ? uPlot.paths.stepped?.({ align: 1 }) : undefined;
+  const drawMarks = (graph: uPlot) => {
+    const { ctx, bbox } = graph;
+    ctx.save();
+    ctx.lineWidth = devicePixelRatio;
+    ctx.strokeStyle = style.getPropertyValue("--quiet");
+    ctx.setLineDash([2, 4]);
+    for (const { at } of events)
+      if (at >= from && at <= to) stroke(ctx, graph.valToPos(at, "x", true), bbox.top, 0, bbox.height);
+    if (limit !== undefined && limit <= (graph.scales.y.max ?? 0)) {
+      ctx.strokeStyle = style.getPropertyValue("--critical");
+      ctx.setLineDash([8, 4]);
+      stroke(ctx, bbox.left, graph.valToPos(limit, "y", true), bbox.width, 0);
+    }
+    ctx.restore();
+  };
+  const options: uPlot.Options = {
+    width: place.clientWidth,
+    height: 160,
+    // Room for half of the last time label.
+    padding: [10, 30, 0, 0],
+    cursor: { sync: { key: "time" } },
+    // From zero, so that a small change does not look large.
+    scales: {
+      y: { range: (_, low, high) => (unit === "yes" ? [0, 1.2] : [Math.min(0, low), Math.max(high, 1) * 1.1]) },
+    },
+    axes: [
+      { ...axis, size: 30, space: 70, values: (_, ticks) => formatTicks(ticks) },
+      {
+        ...axis,
+        size: 76,
+        ...(stepped ? { splits: () => [0, 1] } : {}),
+        // Rounding gives neighbouring ticks the same label.
+        values: (_, ticks) => ticks.map((tick) => (unit === "count" && !Number.isInteger(tick) ? "" : format(tick))),
+      },
+    ],
+    series: [
+      {},
+      ...names.map((label, index) => ({
+        label,
+        stroke: COLOURS[index % COLOURS.length],
+        width: 1.5,
+        points: { size: 3 },
+        value: (_: uPlot, value: number | null) => (value === null ? "" : format(value)),
+        ...(stepped ? { paths: stepped } : {}),
+      })),
+    ],
+    hooks: { draw: [drawMarks] },
+  };
+  new uPlot(options, [times, ...rows], place);
+}
+
+/** @returns the worst of the newest values */
+export function formatLatest(
+  unit: Panel["unit"],
+  names: readonly string[],
+  rows: readonly (number | null)[][],
+): string {
+  const latest = rows.flatMap((row) => row.at(-1) ?? []);
+  if (latest.length === 0) return "unknown";
+  if (unit === "yes") return names.filter((_, index) => rows[index].at(-1)).join(", ") || "none";
+  return FORMATS[unit](unit === "days" ? Math.min(...latest) : Math.max(...latest));
+}
+
+function stroke(ctx: CanvasRenderingContext2D, x: number, y: number, right: number, down: number): void {
+  ctx.beginPath();
+  ctx.moveTo(x, y);
+  ctx.lineTo(x + right, y + down);
+  ctx.stroke();
+}

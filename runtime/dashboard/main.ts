@@ -1,0 +1,192 @@
+/** The dashboard: queries Prometheus for what screen.json names, and fills the page. */
+import type { Screen } from "../../constructs/metrics/screen";
+import { formatDuration, formatTime } from "./format";
+import { drawGraph } from "./graph";
+import { judgeState, type Sample } from "./state";
+import { findEvents, fitWindow, SCRAPE_SECONDS, type Series, type TimelineEvent, type TimeWindow } from "./timeline";
+
+interface Alert {
+  state: string;
+  labels: Record<string, string>;
+  annotations: Record<string, string>;
+}
+
+const RANGES: Readonly<Record<string, number>> = {
+  "1h": 3600,
+  "6h": 21_600,
+  "24h": 86_400,
+  "7d": 604_800,
+  "30d": 2_592_000,
+};
+const GRAPH_POINTS = 300;
+/** Prometheus returns at most 11,000 points per series; an event may be as short as a scrape. */
+const EVENT_POINTS = 10_000;
+const MAX_EVENTS = 12;
+const REFRESH_MS = 30_000;
+/** Shorter than a refresh: a request that hangs must not leave an old state on the page. */
+const TIMEOUT_MS = 20_000;
+
+async function request<Data>(path: string, parameters: Record<string, string> = {}): Promise<Data> {
+  const response = await fetch(`../api/v1/${path}?${new URLSearchParams(parameters)}`, {
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  });
+  const { status, data, error } = await response.json();
+  if (status !== "success") throw new Error(error);
+  return data;
+}
+
+const queryInstant = async (query: string): Promise<Sample[]> =>
+  (await request<{ result: Sample[] }>("query", { query })).result;
+
+const queryRange = async (query: string, { from, to, step }: TimeWindow): Promise<Series[]> =>
+  (
+    await request<{ result: Series[] }>("query_range", {
+      query,
+      start: String(from),
+      end: String(to),
+      step: String(step),
+    })
+  ).result;
+
+function element(tag: string, className: string, ...children: (Node | string)[]): HTMLElement {
+  const created = Object.assign(document.createElement(tag), { className });
+  created.append(...children);
+  return created;
+}
+
+const fill = (id: string, ...children: (Node | string)[]): void =>
+  document.getElementById(id)?.replaceChildren(...children);
+
+const failure = (error: unknown): HTMLElement =>
+  element(
+    "li",
+    "critical",
+    `Unknown: the query to Prometheus failed (${error instanceof Error ? error.message : error}). `,
+    element("code", "", "gvfx status"),
+  );
+
+async function showState(): Promise<void> {
+  const results = await Promise.all(
+    Object.entries(screen.state.queries).map(async ([name, query]) => [
+      name,
+      await queryInstant(query).catch(() => []),
+    ]),
+  );
+  const cards = judgeState(screen.state, Object.fromEntries(results));
+  fill(
+    "state",
+    ...cards.map(({ title, level, value, detail }) =>
+      element(
+        "article",
+        `card ${level}`,
+        element("h2", "", title),
+        element("span", "level", level),
+        element("p", "value", value),
+        element("p", "detail", detail),
+      ),
+    ),
+  );
+}
+
+async function showAlerts(): Promise<void> {
+  const alerts = (await request<{ alerts: Alert[] }>("alerts")).alerts;
+  const items = alerts
+    .filter(({ state }) => state === "firing")
+    .map(({ labels, annotations: { summary, help } }) =>
+      element("li", labels.severity, `${summary}. `, element("code", "", help)),
+    );
+  fill(
+    "alerts",
+    ...(items.length > 0
+      ? items
+      : [element("li", "", "None in Prometheus. For all health checks, run ", element("code", "", "gvfx status"))]),
+  );
+}
+
+/** @param events oldest first */
+function showEvents(events: readonly TimelineEvent[], { to, step }: TimeWindow): void {
+  const items = events
+    .slice(-MAX_EVENTS)
+    .reverse()
+    .map(({ at, until, ongoing, text }) => {
+      const duration =
+        until === undefined
+          ? ""
+          : ongoing
+            ? ` (${formatDuration(to - at)}, ongoing)`
+            : ` (${formatDuration(Math.max(until - at, step))})`;
+      return element("li", "", element("time", "", formatTime(at)), ` ${text}${duration}`);
+    });
+  fill("events", ...(items.length > 0 ? items : [element("li", "", "None in this time range.")]));
+}
+
+/** @param range seconds */
+async function showHistory(range: number): Promise<void> {
+  const now = Date.now() / 1000;
+  const whole = fitWindow({ now, range, points: EVENT_POINTS });
+  const [[first], ...found] = await Promise.all([
+    queryInstant(`min_over_time(min(timestamp(up{job="nomad"}))[${range}s:${SCRAPE_SECONDS}s])`),
+    ...screen.marks.map(async (mark) => findEvents(mark, await queryRange(mark.expr, whole), whole)),
+  ]);
+  const events = found.flat().sort((a, b) => a.at - b.at);
+  const window = fitWindow({ now, range, points: GRAPH_POINTS, firstSample: first && Number(first.value[1]) });
+  const series = await Promise.all(places.map(({ panel }) => queryRange(panel.expr, window)));
+  // The operator chose another range meanwhile.
+  if (range !== RANGES[selectedRange()]) return;
+  showEvents(events, whole);
+  fill(
+    "period",
+    first ? `Data from ${formatTime(window.from)} to ${formatTime(window.to)}` : "No data in this time range",
+  );
+  places.forEach(({ panel, place }, index) => drawGraph(panel, series[index], events, window, place));
+}
+
+/** @param range seconds */
+function clearHistory(error: unknown, range: number): void {
+  fill("events", failure(error));
+  fill("period");
+  const window = fitWindow({ now: Date.now() / 1000, range, points: GRAPH_POINTS });
+  for (const { panel, place } of places) drawGraph(panel, [], [], window, place);
+}
+
+/** @returns a key of RANGES */
+const selectedRange = (): string => (Object.hasOwn(RANGES, location.hash.slice(1)) ? location.hash.slice(1) : "6h");
+
+async function refresh(): Promise<void> {
+  const selected = selectedRange();
+  fill(
+    "ranges",
+    ...Object.keys(RANGES).map((name) =>
+      Object.assign(element("a", "", name), { href: `#${name}`, ariaCurrent: String(name === selected) }),
+    ),
+  );
+  await Promise.all([
+    showState(),
+    showAlerts().catch((error) => fill("alerts", failure(error))),
+    showHistory(RANGES[selected]).catch((error) => clearHistory(error, RANGES[selected])),
+  ]);
+  document.querySelector("main")?.setAttribute("aria-busy", "false");
+}
+
+const screen: Screen = await (await fetch("screen.json")).json();
+document.title = `tv-goldviewfx, ${screen.environment}`;
+fill("environment", document.title);
+const sections = document.getElementById("sections") as HTMLElement;
+const places = screen.sections.flatMap(({ title, panels }) => {
+  const grid = element("div", "panels");
+  sections.append(element("h2", "", title), grid);
+  return panels.map((panel) => {
+    const place = element("div", "");
+    grid.append(element("article", "panel", element("h3", "", panel.title), place));
+    return { panel, place };
+  });
+});
+addEventListener("hashchange", refresh);
+let width = 0;
+// Fires once at the start, and again whenever drawing changes the height, which needs no refresh.
+new ResizeObserver(([{ contentRect }]) => {
+  if (contentRect.width === width) return;
+  width = contentRect.width;
+  void refresh();
+}).observe(sections);
+setInterval(refresh, REFRESH_MS);

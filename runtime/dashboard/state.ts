@@ -1,0 +1,94 @@
+/** Judges the current state. Missing data is unknown, never healthy. */
+import type { CurrentState } from "../../constructs/metrics/screen";
+import { formatDuration, formatTime } from "./format";
+
+export interface Sample {
+  metric: Record<string, string>;
+  value: [number, string];
+}
+
+export interface Card {
+  title: string;
+  level: "healthy" | "warning" | "critical" | "unknown";
+  value: string;
+  detail: string;
+}
+
+export type Judgement = Omit<Card, "title">;
+
+/** @param results of the state's queries */
+export function judgeState(
+  state: CurrentState,
+  {
+    halt = [],
+    killSwitch = [],
+    owner = [],
+    worker = [],
+    nodes = [],
+    backupLag = [],
+  }: Partial<Record<keyof CurrentState["queries"], readonly Sample[]>>,
+): Card[] {
+  return [
+    { title: "Trading", ...judgeTrading(halt, killSwitch) },
+    { title: "Worker", ...judgeWorker(owner, worker) },
+    { title: "Nodes", ...judgeNodes(state.nodes, nodes) },
+    { title: "Backup lag", ...judgeBackupLag(state.maxLagSeconds, backupLag) },
+  ];
+}
+
+function judgeTrading(halts: readonly Sample[], killSwitches: readonly Sample[]): Judgement {
+  const halt = halts.find(({ value }) => Number(value[1]) > 0)?.metric;
+  if (halt) {
+    const since = Date.parse(halt.since) / 1000;
+    return {
+      level: "warning",
+      value: "Halted",
+      detail: `Since ${Number.isNaN(since) ? "an unknown time" : formatTime(since)}: ${halt.reason}`,
+    };
+  }
+  if (killSwitches.length > 0)
+    return { level: "warning", value: "Kill switch is on", detail: "Set in the app, not by gvfx trading halt" };
+  if (halts.length === 0) return { level: "unknown", value: "No data", detail: "Run gvfx trading status" };
+  return { level: "healthy", value: "Not halted", detail: "To stop orders: gvfx trading halt" };
+}
+
+function judgeWorker(owners: readonly Sample[], workers: readonly Sample[]): Judgement {
+  const owner = owners.length === 1 ? owners[0].metric.worker_owner : "unknown";
+  const detail = `Owner: ${owner}`;
+  const active = workers
+    .filter(({ value }) => Number(value[1]) > 0)
+    .map(({ metric }) => metric.node ?? "an unknown node");
+  if (active.length > 0) {
+    const value = `Running on ${active.sort().join(" and ")}`;
+    if (active.length > 1) return { level: "critical", value, detail: `${detail}. More than one worker is active` };
+    if (owner === "nomad") return { level: "healthy", value, detail };
+    if (owner === "unknown") return { level: "unknown", value, detail };
+    return { level: "warning", value, detail: `${detail}. Nomad's worker has not stopped yet` };
+  }
+  if (owner === "legacy")
+    return { level: "unknown", value: "Assigned to legacy", detail: `${detail}. Its worker is not monitored here` };
+  if (owner === "nobody") return { level: "warning", value: "Stopped", detail };
+  if (owner === "nomad" && workers.length > 0) return { level: "critical", value: "Not running", detail };
+  return { level: "unknown", value: "No data", detail };
+}
+
+function judgeNodes(names: readonly string[], samples: readonly Sample[]): Judgement {
+  const states = names.map((name) => {
+    const sample = samples.find(({ metric }) => metric.node === name);
+    return sample === undefined ? "unknown" : Number(sample.value[1]) > 0 ? "up" : "down";
+  });
+  return {
+    level: states.includes("down") ? "critical" : states.includes("unknown") ? "unknown" : "healthy",
+    value:
+      samples.length === 0 ? "No data" : `${states.filter((state) => state === "up").length} of ${names.length} up`,
+    detail: names.map((name, index) => `${name} ${states[index]}`).join(", "),
+  };
+}
+
+/** @param limit seconds */
+function judgeBackupLag(limit: number, samples: readonly Sample[]): Judgement {
+  const lag = Number(samples[0]?.value[1]);
+  const detail = `Current RPO. Alert threshold: ${formatDuration(limit)}`;
+  if (!Number.isFinite(lag)) return { level: "unknown", value: "No data", detail };
+  return { level: lag > limit ? "critical" : "healthy", value: formatDuration(lag), detail };
+}

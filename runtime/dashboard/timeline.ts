@@ -1,0 +1,68 @@
+/** The time window of a range query, and the events in its result. Times are Unix times in seconds. */
+import type { Mark } from "../../constructs/metrics/screen";
+
+export interface TimeWindow {
+  from: number;
+  to: number;
+  step: number;
+}
+
+export interface Series {
+  metric: Record<string, string>;
+  values: [number, string][];
+}
+
+export interface TimelineEvent {
+  at: number;
+  until?: number;
+  ongoing?: boolean;
+  text: string;
+}
+
+interface WindowOptions {
+  now: number;
+  range: number;
+  points: number;
+  firstSample?: number;
+}
+
+export const SCRAPE_SECONDS = 15;
+/** An axis needs a length, even right after the first scrape. */
+const SHORTEST_SECONDS = 60;
+
+/** @returns the last `range` seconds, without the time before `firstSample` */
+export function fitWindow({ now, range, points, firstSample = -Infinity }: WindowOptions): TimeWindow {
+  const length = Math.max(SHORTEST_SECONDS, Math.min(range, now - firstSample));
+  const step = Math.ceil(length / points / SCRAPE_SECONDS) * SCRAPE_SECONDS;
+  // Aligned to the step, so that a refresh samples the same instants.
+  const to = Math.floor(now / step) * step;
+  return { from: to - Math.floor(length / step) * step, to, step };
+}
+
+export function findEvents(
+  { what, by, when }: Mark,
+  series: readonly Series[],
+  { from, to, step }: TimeWindow,
+): TimelineEvent[] {
+  return series.flatMap(({ metric, values }) => {
+    const text = `${what} ${metric[by] ?? ""}`.trim();
+    const found: TimelineEvent[] = [];
+    values.forEach(([at, value], index) => {
+      const before = values[index - 1];
+      if (when === "missing") {
+        if (before && at - before[0] > 2 * step) found.push({ at: before[0], until: at, text });
+        return;
+      }
+      if (when === "changes") {
+        if (before && before[1] !== value) found.push({ at, text });
+        return;
+      }
+      const last = found.at(-1);
+      if (last?.until !== undefined && at - last.until <= 2 * step) last.until = at;
+      else found.push({ at, until: at, text });
+    });
+    // A series that was there when the window began did not appear in it.
+    if (when === "appears") return found.filter(({ at }) => at > from + step).map(({ at }) => ({ at, text }));
+    return found.map((event) => ({ ...event, ongoing: when === "lasts" && to - (event.until ?? 0) <= 2 * step }));
+  });
+}

@@ -1,0 +1,122 @@
+/** The queue of alerts, and the heartbeat whose absence is an alert. */
+import { Backlog } from "./backlog";
+import { Rejected, sendAlert, sendHeartbeat, type Alert, type DestinationSettings, type Secrets } from "./destination";
+import { describe } from "./http";
+import type { Runtime } from "./watch";
+
+export type AlertSettings = DestinationSettings & { deadManIntervalMs: number };
+
+/** Beyond it nobody reads them one by one. */
+const MOST_WAITING = 200;
+/** Statuses that blame the request's content: repeating it cannot help. */
+const INVALID_CONTENT = [400, 413, 422];
+/** After so many rejections of another kind, the content is suspected too. */
+const MAX_REJECTIONS = 3;
+const RATE_LIMITED = 429;
+
+export class Alerts {
+  private readonly post: (alert: Alert) => Promise<void>;
+  private readonly log: Runtime["log"];
+  /** Of the alert at the head of the queue. */
+  private rejections = 0;
+  /** Why the last delivery failed; undefined after a success. */
+  failure: string | undefined;
+  readonly backlog: Backlog<Alert>;
+
+  constructor(settings: AlertSettings, secrets: Secrets, { now, log }: Runtime) {
+    this.post = (alert: Alert) => sendAlert(settings, secrets, alert);
+    this.log = log;
+    this.backlog = new Backlog((alert) => this.deliver(alert), {
+      limit: MOST_WAITING,
+      expendable: ({ severity }) => severity !== "critical",
+      onFailure: (error) => {
+        this.failure = describe(error);
+        if (error instanceof Rejected)
+          this.backlog.notBefore = Math.max(this.backlog.notBefore, now() + error.retryAfterMs);
+        log("warning", `an alert cannot be delivered, ${this.backlog.waiting.length} queued: ${this.failure}`);
+      },
+      now,
+    });
+  }
+
+  send(alert: Alert): void {
+    this.backlog.add(alert);
+  }
+
+  /**
+   * Delivers the queue without waiting for the backoff.
+   * @returns why it failed
+   */
+  async flushNow(): Promise<string | undefined> {
+    this.backlog.notBefore = -Infinity;
+    await this.backlog.flush();
+    return this.failure;
+  }
+
+  /**
+   * Replaces a rejected alert with a short notice, so that it does not block the queue. If the notice is rejected
+   * too, the destination is at fault, and the alert stays queued.
+   */
+  private async deliver(alert: Alert): Promise<void> {
+    try {
+      await this.post(alert);
+    } catch (error) {
+      if (!(error instanceof Rejected) || error.status === RATE_LIMITED) throw error;
+      if ((this.rejections += 1) < MAX_REJECTIONS && !INVALID_CONTENT.includes(error.status)) throw error;
+      const { source, environment, at, kind, severity } = alert;
+      await this.post({
+        source,
+        environment,
+        at,
+        kind: "rejected",
+        severity,
+        summary: `This destination rejected an alert of kind ${kind} with status ${error.status}. Read it with: gvfx logs guardian`,
+      });
+      this.log("error", `the destination rejected this alert (${error.message}): ${alert.summary}`);
+      this.backlog.dropped += 1;
+    }
+    this.rejections = 0;
+    this.failure = undefined;
+  }
+}
+
+export class DeadMan {
+  private readonly now: () => number;
+  private readonly log: Runtime["log"];
+  due = -Infinity;
+  sent = 0;
+  /** Why the last heartbeat was withheld or lost. */
+  failure: string | undefined;
+
+  constructor(
+    private readonly settings: AlertSettings,
+    private readonly secrets: Secrets,
+    { now, log }: Runtime,
+  ) {
+    this.now = now;
+    this.log = log;
+  }
+
+  /**
+   * Called after each round, so a guardian that hangs falls silent.
+   * @param obstacle why the guardian cannot vouch for the platform
+   */
+  async signal(obstacle: string | undefined): Promise<void> {
+    if (!this.settings.deadManUrl || this.now() < this.due) return;
+    if (obstacle) return this.fail(`withheld: ${obstacle}`);
+    // Twice as often as it is expected, so that one lost request raises no alarm.
+    this.due = this.now() + this.settings.deadManIntervalMs / 2;
+    try {
+      await sendHeartbeat(this.settings, this.secrets);
+      this.sent += 1;
+      this.failure = undefined;
+    } catch (error) {
+      this.fail(`not delivered: ${describe(error)}`);
+    }
+  }
+
+  private fail(reason: string): void {
+    if (reason !== this.failure) this.log("warning", `the heartbeat was ${reason}`);
+    this.failure = reason;
+  }
+}

@@ -1,0 +1,97 @@
+/** Decides whether a failing trigger calls for a rollback, and performs it in `act` mode. */
+import { describe } from "./http";
+import type { Notify } from "./incident";
+import type { Ledger } from "./ledger";
+import type { Observer } from "./observer";
+import { checkEndpoint } from "./probes";
+import { unfinished, type Switch } from "./rollback";
+import { judge, type Sample, type Trigger } from "./verdict";
+import type { Runtime, Settings } from "./watch";
+
+/** Time for the app to reconnect, and for the gateway's checks to pass, once the data plane is back. */
+const RECONNECT_MS = 30_000;
+
+export interface SwitchValues {
+  owner: Switch;
+  traffic: Switch;
+}
+
+export class AutoRollback {
+  private readonly settings: Settings;
+  /** Why the last rollback was withheld. */
+  private withheld: string | undefined;
+  moves = 0;
+
+  constructor(
+    private readonly observer: Observer,
+    private readonly runtime: Runtime,
+    private readonly alert: Notify,
+    private readonly ledger: Pick<Ledger, "append">,
+  ) {
+    this.settings = observer.settings;
+  }
+
+  /** Legacy uses the same data plane, so errors during its outage are no reason to roll back. */
+  isCalledFor(trigger: Trigger, samples: readonly Sample[]): boolean {
+    const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_MS);
+    return judge(trigger, since, this.runtime.now()).verdict === "fail";
+  }
+
+  /** @returns what a page about a failing trigger tells the operator */
+  advise(): string {
+    if (!this.settings.legacyHealthUrl) return "";
+    return this.settings.mode === "act"
+      ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert reports the outcome."
+      : "Roll back the cutover: hand the worker over to legacy, then switch traffic. Fix: gvfx cutover roll-back";
+  }
+
+  /**
+   * Rolls back while a trigger fails, and finishes a rollback that began even if the trigger has recovered since.
+   * @param reasons one for each trigger that calls for it
+   * @returns the new values, after a complete rollback
+   */
+  async act(reasons: readonly string[], seen: SwitchValues | undefined): Promise<SwitchValues | undefined> {
+    const begun = seen !== undefined && unfinished(seen.owner, seen.traffic);
+    if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) return (this.withheld = undefined);
+    const because = reasons.join("; ") || "a roll-back that began is finished";
+    const { switches } = this.observer;
+    try {
+      const obstacle = await this.findObstacle();
+      if (obstacle && obstacle !== this.withheld) {
+        const summary = `The guardian does not roll back, because ${obstacle}. The trigger: ${because}`;
+        this.alert("rollback-withheld", "warning", summary, { because });
+      }
+      this.withheld = obstacle;
+      if (!obstacle && (await switches.rollBack((move) => this.report(move, because))) === "done")
+        return await switches.read();
+    } catch (error) {
+      this.runtime.log("error", `the rollback is incomplete and will be retried in the next round: ${describe(error)}`);
+    }
+    return undefined;
+  }
+
+  /** At once: the second move may have to wait for Consul, and the operator should not. */
+  private report({ key, from, to }: { key: string; from: string; to: string }, because: string): void {
+    this.moves += 1;
+    this.runtime.log("error", `rolled back: ${key} ${from} -> ${to}, because ${because}`);
+    const facts = { key, from, to, because };
+    this.ledger.append("rollback", { ...facts, mode: this.settings.mode });
+    const next =
+      key === this.settings.keys.workerOwner
+        ? "Start the legacy worker now: nothing ingests until it runs."
+        : "Traffic now goes to legacy.";
+    this.alert("rollback", "critical", `${key} was moved from ${from} to ${to}, because ${because}. ${next}`, facts);
+  }
+
+  /** @throws when the claims cannot be read */
+  private async findObstacle(): Promise<string | undefined> {
+    const { legacyHealthUrl, sources } = this.settings;
+    if (!legacyHealthUrl) return "legacy is retired";
+    const down = await checkEndpoint(legacyHealthUrl, sources.probeTimeoutMs).then(
+      () => undefined,
+      () => "legacy's API is down",
+    );
+    await this.observer.readClaims();
+    return this.observer.claims.conflict() ?? down;
+  }
+}

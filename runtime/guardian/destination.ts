@@ -1,0 +1,226 @@
+/** Delivers an alert in the format that its destination accepts. Used by the guardian, the backup and the CLI. */
+import { call, parsed, type Answer } from "./http";
+
+export type Format = "json" | "slack" | "discord" | "telegram" | "ntfy";
+
+/** A URL, or the name of the secret that holds it. */
+export type UrlSource = string | { secret: string };
+
+export interface DestinationSettings {
+  destination: UrlSource;
+  format?: Format;
+  deadManUrl?: UrlSource;
+}
+
+export interface Alert {
+  source: string;
+  environment: string;
+  namespace?: string;
+  mode?: string;
+  at: string;
+  kind: string;
+  severity: string;
+  summary: string;
+}
+
+export type Secrets = Readonly<Record<string, string | undefined>>;
+
+interface ErrorBody {
+  description?: unknown;
+  message?: unknown;
+  error?: { message?: unknown };
+  detail?: unknown;
+  parameters?: { migrate_to_chat_id?: number };
+}
+
+export const ALERT_SECRETS = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
+const TIMEOUT_MS = 10_000;
+const FORMAT_BY_HOST: Readonly<Record<string, Format>> = {
+  "hooks.slack.com": "slack",
+  "discord.com": "discord",
+  "discordapp.com": "discord",
+  "api.telegram.org": "telegram",
+  "ntfy.sh": "ntfy",
+};
+const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning: "4" };
+const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
+const DISCORD_SUPPRESS_EMBEDS = 4;
+const MAX_REASON_BYTES = 200;
+/** Shorter parts of a URL, such as "api", are ordinary words. */
+const MIN_SECRET_LENGTH = 4;
+
+/** The destination responded, but did not accept the request. */
+export class Rejected extends Error {
+  readonly status: number;
+  readonly retryAfterMs: number;
+
+  /** @param reason the destination's own, without secrets */
+  constructor({ status, retryAfter }: Answer, reason?: string) {
+    super(`the destination answered ${status}${reason ? `: ${reason}` : ""}`);
+    this.status = status;
+    this.retryAfterMs = Number(retryAfter) * 1_000 || 0;
+  }
+}
+
+function detectFormat(url: string | URL): Format {
+  return FORMAT_BY_HOST[new URL(url).hostname.replace(/^(canary|ptb)\.(?=discord)/, "")] ?? "json";
+}
+
+/** @returns whether nothing but ALERT_TOKEN authenticates an alert */
+export function needsToken({ destination, format }: DestinationSettings): boolean {
+  return typeof destination === "string" && (format ?? detectFormat(destination)) === "json";
+}
+
+/** @throws that does not quote the secret */
+export function resolveUrl(source: UrlSource, secrets: Secrets): URL {
+  if (typeof source === "string") return new URL(source);
+  const value = secrets[source.secret]?.trim() ?? "";
+  const url = URL.canParse(value) ? new URL(value) : undefined;
+  const [, second] = /^100\.(\d+)\.\d+\.\d+$/.exec(url?.hostname ?? "") ?? [];
+  const isPrivate = (Number(second) >= 64 && Number(second) <= 127) || url?.hostname === "127.0.0.1";
+  if (url?.protocol === "https:" || (url?.protocol === "http:" && isPrivate)) return url;
+  throw new Error(
+    `${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, so nothing can be sent there. Fix: gvfx secrets put ${source.secret} --overwrite`,
+  );
+}
+
+/** Escapes text and cuts it to a size in UTF-8 bytes, which also satisfies a limit in characters. Never splits an escape. */
+function fitText(
+  text: string,
+  maxBytes: number,
+  escape: (character: string) => string = (character) => character,
+): string {
+  let room = maxBytes - Buffer.byteLength("…");
+  const parts = [...text].map(escape);
+  const end = parts.findIndex((part) => (room -= Buffer.byteLength(part)) < 0);
+  return end < 0 ? parts.join("") : `${parts.slice(0, end).join("")}…`;
+}
+
+/** Summaries quote other programs' errors, so markup and mentions are disabled in every format. */
+export function buildAlertRequest(
+  settings: DestinationSettings,
+  secrets: Secrets,
+  alert: Alert,
+): { url: URL; body: string; headers?: Record<string, string> } {
+  const url = resolveUrl(settings.destination, secrets);
+  const text = `${alert.severity.toUpperCase()} ${alert.environment}, ${alert.at.slice(0, 19).replace("T", " ")} UTC\n${alert.summary}`;
+  switch (settings.format ?? detectFormat(url)) {
+    case "json":
+      return { url, body: JSON.stringify(alert), headers: authorize(secrets) };
+    case "slack":
+      return {
+        url,
+        body: JSON.stringify({
+          text: fitText(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character),
+          mrkdwn: false,
+          unfurl_links: false,
+        }),
+      };
+    case "discord": {
+      // Without `wait`, Discord confirms a message before it has stored it.
+      url.searchParams.set("wait", "true");
+      const content = fitText(text, 2_000, (character) => character.replace(/[\\*_~`|<>#[\]-]/, "\\$&"));
+      return {
+        url,
+        body: JSON.stringify({ content, allowed_mentions: { parse: [] }, flags: DISCORD_SUPPRESS_EMBEDS }),
+      };
+    }
+    case "telegram": {
+      url.searchParams.delete("parse_mode");
+      const parameters = Object.fromEntries(url.searchParams);
+      if (!parameters.chat_id)
+        throw new Error(
+          "The Telegram URL names no chat, so no alert can be sent. Fix: end it with /sendMessage?chat_id=<id>",
+        );
+      url.search = "";
+      return {
+        url,
+        body: JSON.stringify({
+          ...parameters,
+          text: fitText(text, 4_096),
+          link_preview_options: { is_disabled: true },
+        }),
+      };
+    }
+    case "ntfy":
+      // From 4,096 bytes on, ntfy turns the message into an attachment.
+      return {
+        url,
+        body: fitText(text, 4_000),
+        headers: {
+          "content-type": "text/plain; charset=utf-8",
+          "x-priority": NTFY_PRIORITY[alert.severity] ?? "3",
+          ...authorize(secrets),
+        },
+      };
+  }
+}
+
+/**
+ * @param send the CLI has its own transport
+ * @throws unless it was accepted
+ */
+export async function sendAlert(
+  settings: DestinationSettings,
+  secrets: Secrets,
+  alert: Alert,
+  send: typeof call = call,
+): Promise<void> {
+  const { url, body, headers } = buildAlertRequest(settings, secrets, alert);
+  const post = (content: string) => send(url.href, { method: "POST", body: content, headers, timeoutMs: TIMEOUT_MS });
+  let response = await post(body);
+  // A Telegram group that has become a supergroup has a new ID, which every refusal names.
+  const movedTo = parsed<ErrorBody>(response.text)?.parameters?.migrate_to_chat_id;
+  if (movedTo && response.status === 400 && (settings.format ?? detectFormat(url)) === "telegram")
+    response = await post(JSON.stringify({ ...JSON.parse(body), chat_id: String(movedTo) }));
+  expectSuccess(response, resolveUrl(settings.destination, secrets), secrets);
+}
+
+/** @throws unless it was accepted */
+export async function sendHeartbeat({ deadManUrl, destination }: DestinationSettings, secrets: Secrets): Promise<void> {
+  if (!deadManUrl) return;
+  const url = resolveUrl(deadManUrl, secrets);
+  // The token goes only to the origin that it belongs to.
+  const headers = url.origin === resolveUrl(destination, secrets).origin ? authorize(secrets) : {};
+  expectSuccess(await call(url.href, { headers, timeoutMs: TIMEOUT_MS }), url, secrets);
+}
+
+function authorize({ ALERT_TOKEN }: Secrets): Record<string, string> {
+  return ALERT_TOKEN ? { authorization: `Bearer ${ALERT_TOKEN}` } : {};
+}
+
+function expectSuccess(response: Answer, url: URL, secrets: Secrets): void {
+  if (response.status >= 200 && response.status <= 299) return;
+  const reason = redact(findReason(response.text), url, secrets)
+    .replace(/[\s\p{Cc}]+/gu, " ")
+    .trim();
+  throw new Rejected(response, fitText(reason, MAX_REASON_BYTES));
+}
+
+/** Telegram, Discord and ntfy explain in a JSON field, Slack in plain text, and a proxy in a page's title. */
+function findReason(body: string): string {
+  const json = parsed<ErrorBody | null>(body);
+  if (typeof json === "object")
+    return (
+      [json?.description, json?.message, json?.error, json?.error?.message, json?.detail].find(
+        (text) => typeof text === "string",
+      ) ?? ""
+    );
+  return body.trimStart().startsWith("<") ? (/<title>([^<]*)</i.exec(body)?.[1] ?? "") : body;
+}
+
+/** A server may repeat the request, and any part of a webhook's URL may be its secret. */
+function redact(text: string, url: URL, secrets: Secrets): string {
+  const parts = [
+    ...url.pathname.replace(/^\/bot/, "/").split(/[/:]/),
+    ...url.search.split(/[?&][^=&]*=|[?&]/),
+    url.username,
+    url.password,
+  ];
+  const decoded = parts.map((part) => new URLSearchParams(`part=${part}`).get("part") ?? "");
+  const login = url.password ? Buffer.from(`${decoded.at(-2)}:${decoded.at(-1)}`).toString("base64") : "";
+  return [...parts, ...decoded, login, ...ALERT_SECRETS.map((name) => secrets[name]?.trim() ?? "")]
+    .flatMap((secret) => (secret.length >= MIN_SECRET_LENGTH ? [secret, encodeURIComponent(secret)] : []))
+    .sort((a, b) => b.length - a.length)
+    .reduce((rest, secret) => rest.replaceAll(secret, "[redacted]"), text);
+}

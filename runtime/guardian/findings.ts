@@ -1,0 +1,92 @@
+/** Turns an observation into the causes and symptoms of an outage. Pure. */
+import type { Observation, OutageSettings } from "./observer";
+import type { Verdict } from "./verdict";
+
+export interface Finding {
+  id: string;
+  text: string;
+  /** otherwise a symptom: trading or serving has stopped */
+  cause?: boolean;
+  /** a procedure may bring it about on purpose */
+  plannable?: boolean;
+  /** it has already lasted long enough to page */
+  confirmed?: boolean;
+  /** it follows from another finding, and is not worth a page of its own */
+  explained?: boolean;
+}
+
+/** Which signs of life the worker must show. */
+export interface Expectation {
+  lease: boolean;
+  data: boolean;
+  silentMs: number;
+}
+
+export function listFindings(
+  seen: Observation,
+  { endpoints, maxSilenceMs = Infinity }: OutageSettings,
+  expected: Expectation,
+): Finding[] {
+  const { errors, owner } = seen;
+  const findings: Finding[] = [];
+  if (errors.consul)
+    findings.push({ id: "consul", cause: true, text: `Consul is down or unreachable (${errors.consul})` });
+  if (errors.nomad)
+    findings.push({
+      id: "nomad",
+      cause: true,
+      text: `Nomad has no quorum or is unreachable, so nothing fails over (${errors.nomad})`,
+    });
+  for (const { id, title, gateway } of endpoints) {
+    const confirmed = !errors.nomad && seen.nodesDown.some((name) => id === `node:${name}`);
+    if (!(errors[id] || confirmed) || (gateway && seen.traffic !== "nomad")) continue;
+    // Services are found by Consul's DNS.
+    const isService = gateway || id.startsWith("service:");
+    const explained = isService && Boolean(errors.consul);
+    findings.push({
+      id,
+      cause: !gateway,
+      plannable: isService,
+      confirmed,
+      explained,
+      text: `${title} is down (${errors[id] ?? "it missed Nomad's heartbeat"})`,
+    });
+  }
+  if (expected.lease && errors.consul)
+    findings.push({ id: "worker", plannable: true, text: "The worker stops when it cannot renew its lease" });
+  else if (expected.lease && !seen.leaseHeld)
+    findings.push({
+      id: "worker",
+      plannable: true,
+      text: `NO WORKER RUNS: its lease is free, and the owner is ${owner}${seen.workerState ? ` (${seen.workerState})` : ""}`,
+    });
+
+  const silent = owner === "nomad" && expected.silentMs >= maxSilenceMs;
+  if (expected.data && (errors.data || seen.fresh === false || silent)) {
+    const text = errors.data
+      ? `The API cannot read market data (${errors.data})`
+      : "No new market data arrives: the exchange is unreachable, or the worker is hung";
+    findings.push({ id: "data", plannable: true, confirmed: silent, explained: findings.some(blocksData), text });
+  }
+  return findings;
+}
+
+/** @returns whether market data cannot be written or read while it lasts */
+export function blocksData({ id }: Finding): boolean {
+  return ["consul", "worker", "api", "service:postgres", "service:convex"].includes(id);
+}
+
+/** The evidence that the cutover's watch requires. */
+export function judgeTrading(
+  { errors, owner, fresh }: Observation,
+  findings: readonly Finding[],
+): { verdict: Verdict; reason: string } {
+  if (errors.consul) return { verdict: "inconclusive", reason: `Consul cannot be read (${errors.consul})` };
+  if (owner === undefined) return { verdict: "inconclusive", reason: "the lease was not read yet" };
+  if (owner !== "nomad") return { verdict: "fail", reason: `the worker's owner is ${owner}` };
+  const stopped = findings.find(({ id }) => id === "worker" || id === "data");
+  if (stopped) return { verdict: stopped.id === "data" && errors.data ? "inconclusive" : "fail", reason: stopped.text };
+  return fresh
+    ? { verdict: "pass", reason: "a worker holds the lease, and market data is fresh" }
+    : { verdict: "inconclusive", reason: "market data was not read yet" };
+}

@@ -1,0 +1,109 @@
+/** Groups findings into one incident: a page when it begins or spreads, and one resolution. */
+import type { Finding } from "./findings";
+
+/** What the operator has been told. */
+export interface OpenIncident {
+  kind: string;
+  since: number;
+  paged: string[];
+  causes: string[];
+  symptoms: string[];
+  stopped: boolean;
+}
+
+export type Notify = (kind: string, severity: string, summary: string, facts: Record<string, string>) => void;
+
+export class Incident {
+  /** A finding is kept through short gaps, so that a crash loop pages too. */
+  private readonly recent = new Map<string, { since: number; seenAt: number }>();
+  open: OpenIncident | undefined;
+  /** A finding has not lasted long enough to page yet. */
+  pending = false;
+
+  constructor(
+    private readonly settings: { pageAfterMs: number; resolveAfterMs: number },
+    private readonly now: () => number,
+    private readonly notify: Notify,
+  ) {}
+
+  /** Continues the incident of a previous guardian. */
+  resume(stored: OpenIncident | undefined): void {
+    if (!stored || this.open) return;
+    this.open = stored;
+    for (const id of stored.paged) this.recent.set(id, { since: this.now(), seenAt: this.now() });
+  }
+
+  /** @param state complete: every check has a result */
+  update(findings: readonly Finding[], { downtime, complete }: { downtime: boolean; complete: boolean }): void {
+    const now = this.now();
+    const active = findings.filter(({ plannable, explained }) => !explained && !(downtime && plannable));
+    for (const finding of findings)
+      this.recent.set(finding.id, {
+        since: (active.includes(finding) ? this.recent.get(finding.id)?.since : undefined) ?? now,
+        seenAt: now,
+      });
+    if (complete)
+      for (const [id, { seenAt }] of this.recent)
+        if (now - seenAt >= this.settings.resolveAfterMs) this.recent.delete(id);
+    // What recovered and fails again is news.
+    if (this.open) this.open.paged = this.open.paged.filter((id) => this.recent.has(id));
+    const isDue = ({ id, confirmed }: Finding) =>
+      confirmed || now - (this.recent.get(id)?.since ?? now) >= this.settings.pageAfterMs;
+    if (active.some((finding) => isDue(finding) && !this.open?.paged.includes(finding.id))) this.page(active);
+    else if (this.open && complete) this.reportRecovery(this.open, findings);
+    this.pending = active.some(({ id }) => !this.open?.paged.includes(id));
+  }
+
+  private page(findings: readonly Finding[]): void {
+    const ids = findings.map(({ id }) => id);
+    const causes = findings.filter(({ cause }) => cause).map(({ id }) => id);
+    const symptoms = ids.filter((id) => !causes.includes(id));
+    const kind = { worker: "one-worker", "kill-switch": "kill-switch" }[ids.join()] ?? "outage";
+    const since = Math.min(...ids.map((id) => this.recent.get(id)?.since ?? this.now()));
+    const before = this.open ?? { kind, since, paged: [], causes: [], symptoms: [], stopped: false };
+    this.open = {
+      kind: before.kind === kind ? kind : "outage",
+      since: before.since,
+      paged: [...new Set([...before.paged, ...ids])],
+      causes: [...new Set([...before.causes, ...causes])],
+      symptoms: [...new Set([...before.symptoms, ...symptoms])],
+      stopped: before.stopped || findings.some(({ plannable }) => plannable),
+    };
+    const fix =
+      kind === "kill-switch"
+        ? "switch it off in the app when it is safe to trade"
+        : "run gvfx status, which shows the next step";
+    this.notify(this.open.kind, "critical", `${formatFindings(findings)} Fix: ${fix}.`, {
+      causes: causes.join(" "),
+      symptoms: symptoms.join(" "),
+    });
+  }
+
+  private reportRecovery(open: OpenIncident, findings: readonly Finding[]): void {
+    const facts = { causes: open.causes.join(" "), symptoms: open.symptoms.join(" ") };
+    if (this.recent.size === 0) {
+      this.open = undefined;
+      const summary =
+        open.kind === "one-worker"
+          ? "A worker runs again."
+          : `Resolved after ${Math.round((this.now() - open.since) / 1_000)} s: ${[...open.causes, ...open.symptoms].join(", ")}.`;
+      this.notify(open.kind, "info", summary, facts);
+    } else if (
+      open.stopped &&
+      this.recent.size === findings.length &&
+      findings.every(({ id, plannable }) => !plannable && open.paged.includes(id))
+    ) {
+      open.stopped = false;
+      this.notify(
+        open.kind,
+        "warning",
+        `The app has recovered, but the cause remains. ${formatFindings(findings)}`,
+        facts,
+      );
+    }
+  }
+}
+
+function formatFindings(findings: readonly Finding[]): string {
+  return findings.map(({ text }) => `${text}.`).join(" ");
+}

@@ -1,0 +1,212 @@
+/** /healthz and /metrics, and where Prometheus brings its alerts. */
+import { createServer, type Server } from "node:http";
+import type { Halt } from "./halt-record";
+import type { MeasuredAlerts } from "./measured";
+import type { Judgement } from "./verdict";
+
+/** Times are seconds since 1970. */
+const BACKUP_HELP: Readonly<Record<string, string>> = {
+  age_seconds: "Age of the newest backup's recovery point",
+  last_success: "Time at which the newest backup was stored",
+  last_failure: "Time of the last failed run",
+  last_check: "Time of the last successful repository check",
+  copy_age_seconds: "Age of the newest recovery point in S3",
+  size_bytes: "Size of the newest backup",
+  duration_seconds: "How long the newest backup took",
+  late_after_seconds: "Alert threshold for the backup's age",
+  lag_seconds: "Age of the continuous backup's newest recovery point; absent while the stream has no base backup",
+  max_lag_seconds: "Alert threshold for the lag",
+};
+
+const VERDICTS = ["pass", "fail", "inconclusive"];
+
+export interface Reading {
+  triggers: Readonly<Record<string, Judgement & { threshold: number }>>;
+  overall: string;
+  gauges: Readonly<Record<string, number>>;
+  counters: Readonly<Record<string, number>>;
+  switches: { workerOwner: string; traffic: string };
+  /** gauges of the newest backup */
+  backup: Readonly<Record<string, number>>;
+  /** by job */
+  systemJobs: { evaluations: Readonly<Record<string, number>>; failed: Readonly<Record<string, number>> };
+  /** by job */
+  revivals: Readonly<Record<string, number>>;
+  /** copies that were moved, by job */
+  spread: Readonly<Record<string, number>>;
+  /** that are deployed, by job */
+  versions: Readonly<Record<string, number>>;
+  /** that are at work */
+  procedures: readonly string[];
+  /** ids of reported causes and symptoms */
+  outages?: readonly string[];
+  /** null: trading is not halted; absent: not known yet */
+  tradingHalt?: Halt | null;
+}
+
+function haltSamples(halt: Reading["tradingHalt"]): [string, number][] {
+  if (!halt) return halt === null ? [["", 0]] : [];
+  const quote = (text: string) => `"${text.replace(/["\\]/g, "\\$&").replace(/\s/g, " ")}"`;
+  return [[`since=${quote(halt.since)},reason=${quote(halt.reason)}`, 1]];
+}
+
+/** @returns Prometheus text format 0.0.4 */
+export function metricsText(reading: Reading): string {
+  const triggers = Object.entries(reading.triggers);
+  const family = (name: string, type: string, help: string, samples: [string, number][]): string[] => [
+    `# HELP gvfx_guardian_${name} ${help}`,
+    `# TYPE gvfx_guardian_${name} ${type}`,
+    ...samples.map(([labels, value]) => `gvfx_guardian_${name}${labels && `{${labels}}`} ${value}`),
+  ];
+  const byJob = (values: Readonly<Record<string, number>>) =>
+    Object.entries(values).map(([job, value]): [string, number] => [`job="${job}"`, value]);
+  const lines = [
+    ...family(
+      "trigger_value",
+      "gauge",
+      "Last value of a rollback trigger; absent without a verdict",
+      triggers.flatMap(([name, t]) => (t.value === null ? [] : [[`trigger="${name}"`, t.value]])),
+    ),
+    ...family(
+      "trigger_threshold",
+      "gauge",
+      "Value above which the trigger fails",
+      triggers.map(([name, t]) => [`trigger="${name}"`, t.threshold]),
+    ),
+    ...family(
+      "trigger_samples",
+      "gauge",
+      "Samples with data in the window",
+      triggers.map(([name, t]) => [`trigger="${name}"`, t.answered]),
+    ),
+    ...family(
+      "trigger_attempts",
+      "gauge",
+      "Samples in the window",
+      triggers.map(([name, t]) => [`trigger="${name}"`, t.attempted]),
+    ),
+    ...family(
+      "trigger_verdict",
+      "gauge",
+      "1 for the trigger's current verdict",
+      triggers.flatMap(([name, t]) =>
+        VERDICTS.map((verdict): [string, number] => [
+          `trigger="${name}",verdict="${verdict}"`,
+          Number(t.verdict === verdict),
+        ]),
+      ),
+    ),
+    ...family(
+      "verdict",
+      "gauge",
+      "1 for the verdict over all triggers",
+      VERDICTS.map((verdict) => [`verdict="${verdict}"`, Number(reading.overall === verdict)]),
+    ),
+    ...family("switches", "gauge", "Always 1; owner of the worker and target of traffic as last read", [
+      [`worker_owner="${reading.switches.workerOwner}",traffic="${reading.switches.traffic}"`, 1],
+    ]),
+    ...family(
+      "evaluations_total",
+      "counter",
+      "Evaluations requested for a system job that was missing on a node",
+      byJob(reading.systemJobs.evaluations),
+    ),
+    ...family(
+      "failed_allocations",
+      "gauge",
+      "Nodes that are ready and eligible and do not run a system job; absent while unknown",
+      byJob(reading.systemJobs.failed),
+    ),
+    ...family("revivals_total", "counter", "Reverts of a job after a failed deployment", byJob(reading.revivals)),
+    ...family("spread_total", "counter", "Replicas moved because all ran on one node", byJob(reading.spread)),
+    ...family("job_version", "gauge", "Version of a job that was deployed last", byJob(reading.versions)),
+    ...family(
+      "procedure",
+      "gauge",
+      "1 for each running procedure, such as a cutover or a drill",
+      reading.procedures.map((kind) => [`kind="${kind}"`, 1]),
+    ),
+    ...family(
+      "outage",
+      "gauge",
+      "1 for each cause or symptom that was paged for and has not recovered",
+      (reading.outages ?? []).map((id) => [`finding="${id}"`, 1]),
+    ),
+    ...family(
+      "trading_halted",
+      "gauge",
+      "1 during a trading halt, with its time and reason; absent while unknown",
+      haltSamples(reading.tradingHalt),
+    ),
+    ...Object.entries(reading.gauges).flatMap(([name, value]) =>
+      family(name, "gauge", name.replaceAll("_", " "), [["", value]]),
+    ),
+    ...Object.entries(reading.counters).flatMap(([name, value]) =>
+      family(name, "counter", name.replaceAll("_", " "), [["", value]]),
+    ),
+  ];
+  const backup = Object.entries(reading.backup).flatMap(([name, value]) => [
+    `# HELP gvfx_backup_${name} ${BACKUP_HELP[name]}`,
+    `# TYPE gvfx_backup_${name} gauge`,
+    `gvfx_backup_${name} ${value}`,
+  ]);
+  return `${[...lines, ...backup].join("\n")}\n`;
+}
+
+/**
+ * @param port 0: any free one
+ * @returns once it listens
+ */
+export function serve(
+  port: number,
+  watch: {
+    healthy: () => { ok: boolean; detail: string };
+    reading: () => Reading;
+    measured: MeasuredAlerts;
+    testAlerts: () => Promise<object>;
+  },
+): Promise<Server> {
+  const server = createServer((req, res) => {
+    const path = (req.url ?? "/").split("?")[0];
+    // Only a browser sends Origin. A web page must not forge alerts through an operator's browser.
+    if (req.method === "POST" && req.headers.origin !== undefined) {
+      res.writeHead(403).end();
+      return;
+    }
+    if (req.method === "POST" && path === "/api/v2/alerts") {
+      watch.measured.take(req).then(
+        (status) => res.writeHead(status).end(),
+        () => res.destroy(),
+      );
+      return;
+    }
+    if (
+      req.method === "POST" &&
+      path === "/alerts/test" &&
+      /^(::ffff:)?127\.0\.0\.1$/.test(req.socket.remoteAddress ?? "")
+    ) {
+      watch.testAlerts().then(
+        (result) => res.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(result)),
+        () => res.destroy(),
+      );
+      return;
+    }
+    const { ok, detail } = watch.healthy();
+    const answer =
+      path === "/healthz"
+        ? {
+            status: ok ? 200 : 503,
+            type: "application/json",
+            text: JSON.stringify({ status: ok ? "ok" : "stalled", detail }),
+          }
+        : path === "/metrics"
+          ? { status: 200, type: "text/plain; version=0.0.4", text: metricsText(watch.reading()) }
+          : { status: 404, type: "text/plain", text: "not found\n" };
+    res.writeHead(answer.status, { "content-type": answer.type });
+    res.end(answer.text);
+  });
+  return new Promise((resolve, reject) => {
+    server.once("error", reject);
+    server.listen(port, "0.0.0.0", () => resolve(server));
+  });
+}

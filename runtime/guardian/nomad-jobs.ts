@@ -1,0 +1,149 @@
+/** Jobs of the namespace. The guardian reads and repairs them with its workload identity. */
+import type { Allocation } from "./allocations";
+import { call, parsed, type Answer } from "./http";
+import type { NomadApi } from "./ledger";
+
+const TIMEOUT_MS = 10_000;
+
+export interface Job {
+  ID: string;
+  Type: string;
+  Stop: boolean;
+  Version: number;
+  Constraints?: Constraint[] | null;
+  TaskGroups: { Name: string; Count: number; Constraints?: Constraint[] | null }[];
+}
+
+export interface Constraint {
+  LTarget: string;
+  Operand: string;
+  RTarget: string;
+}
+
+export interface Node {
+  ID: string;
+  Name: string;
+  Status: string;
+  SchedulingEligibility: string;
+  Drain: boolean;
+  ModifyIndex: number;
+}
+
+export interface Deployment {
+  ID: string;
+  Status: string;
+  StatusDescription: string;
+  JobVersion: number;
+}
+
+export interface JobVersion {
+  Version: number;
+  Stable: boolean;
+}
+
+export class NomadJobs {
+  constructor(
+    private readonly nomad: NomadApi,
+    private readonly namespace: string,
+  ) {}
+
+  job(id: string): Promise<Job | undefined> {
+    return this.get(`/v1/job/${encodeURIComponent(id)}`);
+  }
+
+  async allocations(id: string): Promise<Allocation[]> {
+    return (await this.get<Allocation[]>(`/v1/job/${encodeURIComponent(id)}/allocations`)) ?? [];
+  }
+
+  /**
+   * Nodes that take work.
+   * @param names of our nodes, where the cluster has others
+   */
+  async takingNodes(names?: readonly string[]): Promise<Node[]> {
+    const nodes = (await this.get<Node[]>("/v1/nodes")) ?? [];
+    return nodes.filter(
+      ({ Name, Status, SchedulingEligibility, Drain }) =>
+        Status === "ready" && SchedulingEligibility === "eligible" && !Drain && (!names || names.includes(Name)),
+    );
+  }
+
+  /** The newest one. */
+  deployment(id: string): Promise<Deployment | undefined> {
+    return this.get(`/v1/job/${encodeURIComponent(id)}/deployment`);
+  }
+
+  /** Newest first. */
+  async versions(id: string): Promise<JobVersion[]> {
+    return (await this.get<{ Versions?: JobVersion[] }>(`/v1/job/${encodeURIComponent(id)}/versions`))?.Versions ?? [];
+  }
+
+  /** As `nomad job eval -force-reschedule` does. */
+  evaluate(id: string): Promise<void> {
+    return this.send("POST", `/v1/job/${encodeURIComponent(id)}/evaluate`, "of the evaluation", {
+      JobID: id,
+      Namespace: this.namespace,
+      EvalOptions: { ForceReschedule: true },
+    });
+  }
+
+  /** Nomad then places it again, by the job's own rules. */
+  stop(allocation: string): Promise<void> {
+    return this.send("POST", `/v1/allocation/${allocation}/stop`, "that stops an allocation", {});
+  }
+
+  /**
+   * Registers a former version again, with its own deployment, as `nomad job revert` does. After an earlier revert the two may
+   * be equal. Nomad makes no new version of an equal one, unless the present one is tagged: it has a tag during the revert.
+   * @throws when another client has changed the job meanwhile: the present version is not `from`
+   */
+  async revert(id: string, { from, to, tag }: { from: number; to: number; tag: string }): Promise<void> {
+    const path = `/v1/job/${encodeURIComponent(id)}`;
+    const untag = () => this.request("DELETE", `${path}/versions/${tag}/tag`);
+    // A guardian that died here has left its tag.
+    await untag();
+    await this.send("POST", `${path}/versions/${tag}/tag`, "of a version's tag", {
+      Version: from,
+      Description: "failed deployment that Nomad did not retry",
+    });
+    try {
+      await this.send("POST", `${path}/revert`, "of the revert", {
+        JobID: id,
+        JobVersion: to,
+        EnforcePriorVersion: from,
+      });
+    } finally {
+      await untag();
+    }
+  }
+
+  /** @returns undefined: there is no such thing */
+  async get<T>(path: string): Promise<T | undefined> {
+    const { status, text } = await this.request("GET", path);
+    if (status === 404) return undefined;
+    const body = status === 200 ? parsed<T | null>(text) : undefined;
+    // A job that was never deployed has the deployment null.
+    if (body === null && path.endsWith("/deployment")) return undefined;
+    if (body === undefined || body === null) throw new Error(`GET of ${path} answered ${status}${hint(status)}`);
+    return body;
+  }
+
+  async send(method: string, path: string, what: string, body: object): Promise<void> {
+    const { status } = await this.request(method, path, JSON.stringify(body));
+    if (status !== 200) throw new Error(`${method} ${what} answered ${status}${hint(status)}`);
+  }
+
+  private request(method: string, path: string, body?: string): Promise<Answer> {
+    const { socketPath, address, token } = this.nomad;
+    return call(`${socketPath ? "http://localhost" : address}${path}?namespace=${encodeURIComponent(this.namespace)}`, {
+      method,
+      headers: { "x-nomad-token": token },
+      body,
+      socketPath,
+      timeoutMs: TIMEOUT_MS,
+    });
+  }
+}
+
+function hint(status: number): string {
+  return status === 403 ? ": the guardian's policy lacks this permission; deploy foundation" : "";
+}

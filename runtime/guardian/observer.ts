@@ -1,0 +1,197 @@
+/** Keeps the latest result of each health check. Checks run independently, so one that hangs delays no other. */
+import { reasonOf } from "./allocations";
+import type { Claims } from "./claims";
+import type { AgentConfig } from "./halt-record";
+import { call, describe, parsed } from "./http";
+import { NomadJobs, type Node } from "./nomad-jobs";
+import { checkEndpoint } from "./probes";
+import type { KvEntry, Switches } from "./rollback";
+import { provesFreshness } from "./runs";
+import type { Access, Settings } from "./watch";
+
+export interface Endpoint {
+  /** of its finding: "node:server-1", "service:postgres", "vault", "api" */
+  id: string;
+  title: string;
+  url: string;
+  /** users reach it through the gateway */
+  gateway?: boolean;
+}
+
+export interface OutageSettings {
+  endpoints: readonly Endpoint[];
+  workerJob: string;
+  /** makes the gateway read from Nomad, wherever traffic goes */
+  sideHeader: string;
+  /** of Nomad, which holds the open incidents */
+  variable: string;
+  checkIntervalMs: number;
+  pageAfterMs: number;
+  resolveAfterMs: number;
+  /** of a worker that streams market data */
+  maxSilenceMs?: number;
+}
+
+/** values are the last that were read successfully */
+export interface Observation {
+  /** by check; a check that has not finished yet has no entry */
+  errors: Record<string, string | undefined>;
+  owner?: string;
+  traffic?: string;
+  leaseHeld?: boolean;
+  /** according to Nomad */
+  nodesDown: string[];
+  /** what Nomad says about the worker's job */
+  workerState?: string;
+  /** by the app's own thresholds */
+  fresh?: boolean;
+  dataChangedAt: number;
+  /** market data has changed since the first read */
+  dataAdvanced?: boolean;
+  /** its reason, while it is on */
+  killSwitch?: string;
+}
+
+/** @param id of a check */
+const isDataPlane = (id: string): boolean => id.startsWith("service:");
+
+export class Observer {
+  private readonly apiToken: string;
+  readonly nomad: NomadJobs;
+  readonly latest: Observation;
+  private dataTimestamps = "";
+  dataPlaneDownAt = -Infinity;
+  private readonly running = new Set<string>();
+  readonly checks: Record<string, () => Promise<void>>;
+
+  constructor(
+    readonly settings: Settings,
+    access: Access,
+    private readonly now: () => number,
+    readonly switches: Switches,
+    readonly claims: Claims,
+  ) {
+    this.apiToken = access.apiToken;
+    this.nomad = new NomadJobs(access.nomad, settings.namespace);
+    this.latest = { errors: {}, nodesDown: [], dataChangedAt: now() };
+    this.checks = {
+      consul: () => this.readConsul(),
+      nomad: () => this.readNomad(),
+      data: () => this.readMarketData(),
+      "kill-switch": () => this.readKillSwitch(),
+      ...Object.fromEntries(
+        settings.outages.endpoints.map(({ id, url }) => [
+          id,
+          () => checkEndpoint(url, settings.sources.probeTimeoutMs),
+        ]),
+      ),
+    };
+  }
+
+  /** Starts each check that is not still running. */
+  async poll(): Promise<void> {
+    const idle = Object.keys(this.checks).filter((id) => !this.running.has(id));
+    await Promise.all(
+      idle.map(async (id) => {
+        this.running.add(id);
+        this.latest.errors[id] = await this.check(id);
+        this.running.delete(id);
+      }),
+    );
+  }
+
+  /** Brings `dataPlaneDownAt` up to date. */
+  async checkDataPlane(): Promise<void> {
+    await Promise.all(
+      Object.keys(this.checks)
+        .filter(isDataPlane)
+        .map((id) => this.check(id)),
+    );
+  }
+
+  /** @returns its error */
+  private async check(id: string): Promise<string | undefined> {
+    const error = await this.checks[id]().then(() => undefined, describe);
+    if (error && isDataPlane(id)) this.dataPlaneDownAt = this.now();
+    return error;
+  }
+
+  /** @returns whether every check has finished at least once */
+  complete(): boolean {
+    return Object.keys(this.checks).every((id) => id in this.latest.errors);
+  }
+
+  private async readConsul(): Promise<void> {
+    const [{ owner, traffic }, lease] = await Promise.all([
+      this.switches.read(),
+      this.readKey(this.settings.keys.workerLease),
+      this.readClaims(),
+    ]);
+    Object.assign(this.latest, { owner: owner.value, traffic: traffic.value, leaseHeld: Boolean(lease?.Session) });
+  }
+
+  async readClaims(): Promise<void> {
+    this.claims.update(
+      Buffer.from((await this.readKey(this.settings.keys.claims))?.Value ?? "", "base64").toString("utf8"),
+    );
+  }
+
+  private async readKey(key: string): Promise<KvEntry | undefined> {
+    const { status, text } = await this.switches.request("GET", key, "consistent");
+    if (status === 404) return undefined;
+    const entry = parsed<KvEntry[]>(text)?.[0];
+    if (status !== 200 || entry === undefined) throw new Error(`GET of ${key} answered ${status}`);
+    return entry;
+  }
+
+  private async readNomad(): Promise<void> {
+    const nodes = (await this.nomad.get<Node[]>("/v1/nodes")) ?? [];
+    // A replaced machine leaves a dead entry with the same name.
+    const up = nodes.filter(({ Status }) => !["down", "disconnected"].includes(Status)).map(({ Name }) => Name);
+    this.latest.nodesDown = nodes.map(({ Name }) => Name).filter((name) => !up.includes(name));
+    this.latest.workerState =
+      this.latest.owner === "nomad" && !this.latest.leaseHeld ? await this.describeWorkerJob() : undefined;
+  }
+
+  private async describeWorkerJob(): Promise<string> {
+    const id = this.settings.outages.workerJob;
+    const job = await this.nomad.job(id);
+    if (!job || job.Stop) return `${id} is stopped`;
+    const [newest] = (await this.nomad.allocations(id)).sort((a, b) => b.CreateIndex - a.CreateIndex);
+    return newest
+      ? `${id} on ${newest.NodeName} is ${newest.ClientStatus}: ${reasonOf(newest)}`
+      : `${id} has no allocation`;
+  }
+
+  private async readMarketData(): Promise<void> {
+    const rows: { source_type: string; last_seen_at: string | null }[] = await this.readApi("/data-sources/status");
+    const timestamps = rows
+      .filter(({ source_type }) => source_type.startsWith("bingx_"))
+      .map((row) => row.last_seen_at)
+      .join();
+    if (timestamps !== this.dataTimestamps) {
+      this.latest.dataChangedAt = this.now();
+      this.latest.dataAdvanced = this.dataTimestamps !== "";
+    }
+    this.dataTimestamps = timestamps;
+    this.latest.fresh = provesFreshness(rows, this.now());
+  }
+
+  private async readKillSwitch(): Promise<void> {
+    // This route creates the configuration if there is none, which must not happen before the data has moved.
+    if (this.latest.owner !== "nomad" || this.claims.inDowntime()) return void (this.latest.killSwitch = undefined);
+    const config = await this.readApi<AgentConfig>("/agent/config");
+    this.latest.killSwitch = config.kill_switch ? config.kill_switch_reason || "no reason given" : undefined;
+  }
+
+  private async readApi<T>(path: string): Promise<T> {
+    const { sources, outages } = this.settings;
+    const headers = {
+      authorization: `Bearer ${this.apiToken}`,
+      ...(this.latest.owner === "nomad" ? { [outages.sideHeader]: "nomad" } : {}),
+    };
+    const { status, text } = await call(`${sources.api}${path}`, { headers, timeoutMs: sources.readTimeoutMs });
+    if (status !== 200) throw new Error(`GET ${path} answered ${status}`);
+    return JSON.parse(text);
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * Two workers ingest and reconcile everything twice, so the data that orders rely on may be wrong. The guardian cannot stop
+ * a worker that was started without the lease, so it turns the app's kill switch on.
+ */
+import { BREAKER_REASON, FALLBACK_CONFIG, type AgentConfig, type KillSwitch } from "./halt-record";
+import { call, describe, parsed } from "./http";
+import type { Judgement } from "./verdict";
+
+const REASON = "gvfx-guardian: two workers ran";
+
+export type SwitchHolder = "off" | "guardian" | "breaker" | "operator";
+
+export class OneWorker {
+  private readonly headers: Record<string, string>;
+  /** What was last reported about the current pair of workers. */
+  private halted: "no" | "failed" | "yes" = "no";
+  /** `held` until an operator clears the switch; `due` while it has to be set; `unknown` after a start, as a halt outlives the process. */
+  private hold: "unknown" | "none" | "held" | "due" = "unknown";
+  private busy = false;
+
+  /** @param tell told once of each thing */
+  constructor(
+    private readonly settings: { api: string; readTimeoutMs: number },
+    apiToken: string,
+    private readonly tell: (severity: string, summary: string, facts: Record<string, string>) => void,
+  ) {
+    this.headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
+  }
+
+  /** Called after each round. */
+  async look(duplicates: Judgement | undefined, owner: string): Promise<void> {
+    if (this.busy || duplicates === undefined) return;
+    this.busy = true;
+    try {
+      // With `missingData: "fail"` a verdict also fails without a value: that is unreadable data, not a second worker.
+      if (duplicates.verdict === "fail" && duplicates.value !== null)
+        return await this.haltAndAlert(duplicates.reason, owner);
+      // A failure leaves `hold` as it is for the next round, and an API that is down has its own alert.
+      await this.keepHalt(owner).catch(() => undefined);
+      if (duplicates.verdict !== "pass" || this.halted === "no") return;
+      this.halted = "no";
+      const trading =
+        this.hold === "held" ? "Trading stays halted until you switch the kill switch off" : "Trading is not halted";
+      this.tell("warning", `One worker runs again. ${trading}: check for duplicate orders and data first.`, { owner });
+    } finally {
+      this.busy = false;
+    }
+  }
+
+  private async haltAndAlert(evidence: string, owner: string): Promise<void> {
+    const which =
+      owner === "legacy"
+        ? "the owner is legacy: stop the second worker on the legacy host"
+        : `the owner is ${owner}: stop the legacy worker, which was started without the lease`;
+    try {
+      const holder = await this.readSwitch();
+      const secure = holder === "guardian" || holder === "operator";
+      if (secure && this.halted === "yes") return;
+      if (holder === "off" && this.halted === "yes") this.halted = "no";
+      const agents = secure ? await this.listAgents() : await this.setSwitch();
+      this.hold = "held";
+      if (this.halted === "yes") return;
+      this.halted = "yes";
+      this.tell(
+        "critical",
+        `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} is on. Act now: ${which}; gvfx lease status shows it. The switch is kept on until the alert "One worker runs again".`,
+        { owner, halted: agents.join(" ") },
+      );
+    } catch (error) {
+      if (this.halted !== "no") return;
+      this.halted = "failed";
+      this.tell(
+        "critical",
+        `TWO WORKERS run (${evidence}), and trading could not be halted (${describe(error)}); retrying. Act now: ${which}; gvfx lease status shows it.`,
+        { owner, halted: "" },
+      );
+    }
+  }
+
+  /** Takes the switch back from the circuit breaker, so that only an operator ends a halt. */
+  private async keepHalt(owner: string): Promise<void> {
+    // Reading the configuration creates one if there is none, which must not happen before the data has moved.
+    if (this.hold === "none" || (this.hold === "unknown" && owner !== "nomad")) return;
+    const holder = await this.readSwitch();
+    if (this.hold === "unknown") this.hold = holder === "guardian" ? "held" : "none";
+    else if (holder === "breaker" || (holder === "off" && this.hold === "due")) await this.setSwitch();
+    else this.hold = holder === "off" ? "none" : "held";
+  }
+
+  /** @throws when the switch cannot be read */
+  private async readSwitch(): Promise<SwitchHolder> {
+    const config = await this.ask<AgentConfig>("GET", "/agent/config");
+    if (config.id === FALLBACK_CONFIG || typeof config.kill_switch !== "boolean")
+      throw new Error("the app cannot read its kill switch");
+    if (!config.kill_switch) return "off";
+    if (config.kill_switch_reason === BREAKER_REASON) return "breaker";
+    return config.kill_switch_reason === REASON ? "guardian" : "operator";
+  }
+
+  private async listAgents(): Promise<string[]> {
+    return (await this.ask<{ id: string }[]>("GET", "/agents")).map(({ id }) => id);
+  }
+
+  /**
+   * @returns the agents whose kill switch is on now
+   * @throws when the API does not do it
+   */
+  private async setSwitch(): Promise<string[]> {
+    if (this.hold === "held") this.hold = "due";
+    const ids = await this.listAgents();
+    if (ids.length === 0) throw new Error("GET /agents lists no agent");
+    for (const id of ids) {
+      const now = await this.ask<Partial<KillSwitch>>("POST", `/agents/${encodeURIComponent(id)}/kill-switch`, {
+        enabled: true,
+        reason: REASON,
+      });
+      if (now.enabled !== true) throw new Error(`the kill switch of ${id} is still off after it was set`);
+    }
+    this.hold = "held";
+    return ids;
+  }
+
+  private async ask<T>(method: string, path: string, body?: object): Promise<T> {
+    const { status, text } = await call(`${this.settings.api}${path}`, {
+      method,
+      headers: this.headers,
+      body: body && JSON.stringify(body),
+      timeoutMs: this.settings.readTimeoutMs,
+    });
+    const answer = parsed<T>(text);
+    if (status !== 200 || answer === undefined) throw new Error(`${method} ${path} answered ${status}`);
+    return answer;
+  }
+}

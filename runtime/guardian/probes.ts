@@ -1,0 +1,33 @@
+/** Health checks of single endpoints. */
+import { connect } from "node:net";
+import { call } from "./http";
+
+/** Postgres answers an SSLRequest with one byte, before any login. A frozen server still accepts connections. */
+const SSL_REQUEST = Buffer.from("0000000804d2162f", "hex");
+
+/**
+ * @param url http, https or postgres
+ * @throws unless it is healthy
+ */
+export async function checkEndpoint(url: string, timeoutMs: number): Promise<void> {
+  if (url.startsWith("postgres:")) return checkPostgres(new URL(url), timeoutMs);
+  // Nomad and Vault have private CAs. No credential is sent, and only the status is read.
+  const { status } = await call(url, { timeoutMs, verifyTls: false });
+  if (status >= 500) throw new Error(`status ${status}`);
+}
+
+function checkPostgres({ hostname, port }: URL, timeoutMs: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const socket = connect(Number(port), hostname, () => socket.write(SSL_REQUEST));
+    const finish = (error: Error | undefined) => {
+      clearTimeout(timer);
+      if (error) reject(error);
+      else resolve();
+      socket.destroy();
+    };
+    const timer = setTimeout(() => finish(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
+    socket.on("data", () => finish(undefined));
+    socket.on("error", finish);
+    socket.on("close", () => finish(new Error("the connection was closed")));
+  });
+}

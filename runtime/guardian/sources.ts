@@ -1,0 +1,176 @@
+/** Takes the samples: probes of the API and the RL service, and reads of what ingestion leaves behind. */
+import { call, describe, parsed, type Answer } from "./http";
+import { MonitorPasses, type StatusRow } from "./monitor-passes";
+import { failedRuns, provesFreshness, unresolvedRetries, type RetryItem, type Run } from "./runs";
+import type { Sample } from "./verdict";
+
+export interface SourceSettings {
+  /** base URL, the gateway's name */
+  api: string;
+  /** base URL, the gateway's name */
+  rlService: string;
+  probeTimeoutMs: number;
+  readTimeoutMs: number;
+  /** the app's own time after which an unfinished run is abandoned */
+  runTimeoutMs: number;
+  /** how far back a given-up write counts */
+  lookBackMs: number;
+  /** the interval of the worker's data source monitor; the app's default when absent */
+  monitorIntervalMs?: number;
+}
+
+/** Most rows that the API gives in one page, and the pages that are read at most: 1,000 runs in one window are beyond any worker. */
+const PAGE_SIZE = 250;
+const MAX_PAGES = 4;
+
+/** Resolver trouble on this node says nothing about the service behind the name. */
+const RESOLVER_TROUBLE = new Set(["EAI_AGAIN", "EAI_FAIL", "ESERVFAIL", "EREFUSED", "DNS_EAI_AGAIN", "DNS_ESERVFAIL"]);
+
+/**
+ * A probe as a sample. 2xx is well; a 5xx, a time-out or a refused connection is
+ * an error; anything else is about the question and not about the service's health.
+ */
+export async function probe(
+  answer: Promise<Answer>,
+  now: () => number,
+): Promise<{ sample: Sample; text: string | undefined }> {
+  try {
+    const { status, text } = await answer;
+    const at = now();
+    if (status >= 200 && status < 300) return { sample: { at, error: false }, text };
+    if (status >= 500) return { sample: { at, error: true }, text: undefined };
+    return { sample: { at, missing: `answered ${status}, which says nothing of its health` }, text: undefined };
+  } catch (error) {
+    const code = String((error as { code?: string }).code);
+    const at = now();
+    return {
+      sample: RESOLVER_TROUBLE.has(code)
+        ? { at, missing: `its name cannot be resolved here (${code})` }
+        : { at, error: true },
+      text: undefined,
+    };
+  }
+}
+
+export class Sources {
+  private readonly authorization: { authorization: string };
+  private readonly passes: MonitorPasses;
+  private statusUnreadable = false;
+
+  constructor(
+    private readonly settings: SourceSettings,
+    secrets: { apiToken: string },
+    private readonly now: () => number,
+  ) {
+    this.authorization = { authorization: `Bearer ${secrets.apiToken}` };
+    this.passes = new MonitorPasses(settings.monitorIntervalMs);
+  }
+
+  /** Two probes of the API: that it answers, and that it answers with data from its store. */
+  async probeApi(): Promise<{ samples: Sample[]; fresh: boolean }> {
+    const { api, probeTimeoutMs, readTimeoutMs } = this.settings;
+    const [health, status] = await Promise.all([
+      probe(call(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
+      probe(call(`${api}/data-sources/status`, { headers: this.authorization, timeoutMs: readTimeoutMs }), this.now),
+    ]);
+    const rows = parsed<(StatusRow | null)[]>(status.text ?? "");
+    this.statusUnreadable = !Array.isArray(rows);
+    if (Array.isArray(rows)) this.passes.observe(rows, this.now());
+    return { samples: [health.sample, status.sample], fresh: provesFreshness(rows, this.now()) };
+  }
+
+  async probeRlService(): Promise<Sample> {
+    return (
+      await probe(call(`${this.settings.rlService}/health`, { timeoutMs: this.settings.probeTimeoutMs }), this.now)
+    ).sample;
+  }
+
+  /**
+   * One read of runs and retry queue. Both answer an empty 200 when their store
+   * fails, so an empty answer counts only where another read proves that data arrives.
+   */
+  async readIngestion(
+    windowsMs: { duplicates: number; failures: number },
+    fresh: boolean,
+  ): Promise<{ duplicates: Sample; failures: Sample }> {
+    const [runs, retries] = await Promise.all([
+      this.readRuns(Math.max(windowsMs.duplicates, windowsMs.failures)),
+      this.readRetries(),
+    ]);
+    const at = this.now();
+    const proven =
+      fresh || ("rows" in runs && runs.rows.some((run) => Date.parse(run.started_at) > at - windowsMs.duplicates));
+    const runsMissing: string | undefined =
+      "missing" in runs
+        ? runs.missing
+        : runs.rows.length === 0 && !fresh
+          ? "GET /ops/ingestion/runs gave an empty list, which it also does when its store fails, and no other read shows fresh data"
+          : undefined;
+    const retriesMissing =
+      "missing" in retries
+        ? retries.missing
+        : retries.rows.length === 0 && !proven
+          ? "GET /ops/retry-queue gave an empty list, and no other read shows fresh data"
+          : undefined;
+    const rows = "rows" in runs ? runs.rows : [];
+    const items = "rows" in retries ? retries.rows : [];
+    const missing = runsMissing ?? retriesMissing;
+    const count = this.passes.count(windowsMs.duplicates, at);
+    const duplicatesMissing = this.statusUnreadable ? "GET /data-sources/status gave no list of sources" : runsMissing;
+    return {
+      duplicates: count === 0 && duplicatesMissing ? { at, missing: duplicatesMissing } : { at, count },
+      failures: missing
+        ? { at, missing }
+        : {
+            at,
+            count:
+              unresolvedRetries(items, { now: at, windowMs: windowsMs.failures, lookBackMs: this.settings.lookBackMs })
+                .length +
+              failedRuns(rows, { now: at, windowMs: windowsMs.failures, timeoutMs: this.settings.runTimeoutMs }).length,
+          },
+    };
+  }
+
+  /** Newest runs, back to before every run that could still have run in the window. */
+  private async readRuns(windowMs: number): Promise<{ rows: Run[] } | { missing: string }> {
+    const from = this.now() - windowMs - this.settings.runTimeoutMs;
+    const rows: Run[] = [];
+    for (let page = 1; page <= MAX_PAGES; page += 1) {
+      const answer = await this.read<{ data?: Run[] }>(`/ops/ingestion/runs?page=${page}&page_size=${PAGE_SIZE}`);
+      if ("missing" in answer) return answer;
+      if (!Array.isArray(answer.body?.data))
+        return { missing: "GET /ops/ingestion/runs answered without a list of runs" };
+      const data = answer.body.data;
+      rows.push(...data);
+      if (data.length < PAGE_SIZE || data.some((run) => Date.parse(run.started_at) < from)) return { rows };
+    }
+    // Older runs that might still run are worth a look; the window itself must be whole.
+    const whole = rows.some((run) => Date.parse(run.started_at) <= from + this.settings.runTimeoutMs);
+    return whole
+      ? { rows }
+      : {
+          missing: `GET /ops/ingestion/runs gave ${rows.length} runs, and they do not reach back to the start of the window`,
+        };
+  }
+
+  private async readRetries(): Promise<{ rows: RetryItem[] } | { missing: string }> {
+    const answer = await this.read<RetryItem[]>(`/ops/retry-queue?limit=${PAGE_SIZE}`);
+    if ("missing" in answer) return answer;
+    return Array.isArray(answer.body)
+      ? { rows: answer.body }
+      : { missing: "GET /ops/retry-queue answered without a list" };
+  }
+
+  private async read<T>(path: string): Promise<{ body: T | undefined } | { missing: string }> {
+    const name = `GET ${path.split("?")[0]}`;
+    try {
+      const { status, text } = await call(`${this.settings.api}${path}`, {
+        headers: this.authorization,
+        timeoutMs: this.settings.readTimeoutMs,
+      });
+      return status === 200 ? { body: parsed<T>(text) } : { missing: `${name} answered ${status}` };
+    } catch (error) {
+      return { missing: `${name} failed (${describe(error)})` };
+    }
+  }
+}

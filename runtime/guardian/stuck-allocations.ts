@@ -1,0 +1,62 @@
+/**
+ * Replaces an allocation that Nomad reports as running but never starts again.
+ * When a node reconnects, Nomad 2.0.5 stores its allocations without their job. At the agent's next start it discards them,
+ * receives them again, and starts no task that the server still lists as running (docs/decisions/0017-given-up.md).
+ */
+import type { Allocation } from "./allocations";
+import { describe } from "./http";
+import type { NomadApi } from "./ledger";
+import { looks } from "./looks";
+import { NomadJobs } from "./nomad-jobs";
+import type { Runtime } from "./watch";
+
+/** A task that the client does start has its next event within seconds. */
+const STUCK_AFTER_MS = 20_000;
+
+/** A new task is pending when it is received, and a restored one gets no such event. */
+function isStuck({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boolean {
+  const receivedWhileRunning = Object.values(TaskStates ?? {}).some(
+    ({ State, Events }) =>
+      State === "running" && Events?.findLast(({ Type }) => Type !== "Reconnected")?.Type === "Received",
+  );
+  return ClientStatus === "running" && DesiredStatus === "run" && receivedWhileRunning;
+}
+
+export class StuckAllocations {
+  private readonly nomad: NomadJobs;
+  readonly look: () => Promise<void>;
+  /** By job: when each of its stuck allocations was first seen. */
+  private readonly since = new Map<string, Map<string, number>>();
+
+  /** @param busy whether a procedure is within a planned downtime */
+  constructor(
+    { ids, lookIntervalMs, namespace }: { ids: readonly string[]; lookIntervalMs: number; namespace: string },
+    nomad: NomadApi,
+    private readonly runtime: Runtime,
+    private readonly busy: () => Promise<boolean>,
+  ) {
+    this.nomad = new NomadJobs(nomad, namespace);
+    this.look = looks(ids, lookIntervalMs, runtime.now, (id) => this.check(id));
+  }
+
+  private async check(job: string): Promise<void> {
+    const { now, log } = this.runtime;
+    // The guardian's other checks report an unreachable Nomad.
+    const stuck = (await this.nomad.allocations(job).catch(() => [])).filter(isStuck);
+    const since = new Map(stuck.map(({ ID }) => [ID, this.since.get(job)?.get(ID) ?? now()]));
+    this.since.set(job, since);
+    for (const [id, seenAt] of since) {
+      try {
+        if (now() - seenAt < STUCK_AFTER_MS || (await this.busy())) continue;
+        since.delete(id);
+        await this.nomad.stop(id);
+        log("warning", `${job}: allocation ${id.slice(0, 8)} did not start after its node's restart, and is replaced`);
+      } catch (error) {
+        log(
+          "warning",
+          `${job}: allocation ${id.slice(0, 8)} did not start after its node's restart, and cannot be replaced: ${describe(error)}`,
+        );
+      }
+    }
+  }
+}

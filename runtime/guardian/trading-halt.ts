@@ -1,0 +1,147 @@
+/** Completes a trading halt that reached only one layer, keeps its kill switch on, and announces halt and resume. It never ends a halt. */
+import {
+  FALLBACK_CONFIG,
+  findHalt,
+  formatRecord,
+  formatSwitchReason,
+  KILL_SWITCH_PATH,
+  parseRecord,
+  staysOn,
+  type AgentConfig,
+  type Halt,
+  type HaltRecord,
+  type KillSwitch,
+} from "./halt-record";
+import { call, describe, parsed } from "./http";
+import type { Notify } from "./incident";
+import type { KvEntry, Switches } from "./rollback";
+import type { Runtime } from "./watch";
+
+/** The last alert. */
+export interface Announcement {
+  since: string;
+  resumed: boolean;
+}
+
+/** During a halt. A caller that bypasses the gateway and clears the kill switch can trade for about this long. */
+export const HALT_CHECK_INTERVAL_MS = 1_000;
+/** Longer than the app's own limit for reading its configuration, 4 s. */
+const API_TIMEOUT_MS = 5_000;
+
+export class TradingHalt {
+  /** As last read from Consul. */
+  private record: HaltRecord | undefined;
+  /** The halt in force. */
+  halt: Halt | undefined;
+  /** Consul has been read at least once. */
+  known = false;
+  /** Stored with the open incidents, so that a replacement guardian does not repeat it. */
+  announced: Announcement | undefined;
+  private checking = false;
+  private nextIdleCheckAt = -Infinity;
+  private lastProblems = "";
+
+  /** @param settings api: the gateway, which leads to the side that has the traffic */
+  constructor(
+    private readonly settings: { api: string; apiToken: string; key: string; idleIntervalMs: number },
+    private readonly consul: Pick<Switches, "request">,
+    private readonly runtime: Runtime,
+    private readonly notify: Notify,
+  ) {}
+
+  /** Call it every HALT_CHECK_INTERVAL_MS. */
+  async check(): Promise<void> {
+    if (this.checking || (!this.halt && this.runtime.now() < this.nextIdleCheckAt)) return;
+    this.checking = true;
+    this.nextIdleCheckAt = this.runtime.now() + this.settings.idleIntervalMs;
+    const problems: string[] = [];
+    const note = (error: unknown) => void problems.push(describe(error));
+    try {
+      // A resume writes Consul first and the switch second. Reading in the opposite order never undoes one.
+      const killSwitch = await this.readKillSwitch().catch(note);
+      const index = await this.readRecord().catch(note);
+      // A halt that has not reached Consul yet is remembered while the API is down.
+      const remembered = this.halt && formatSwitchReason(this.halt);
+      const halt = (this.halt = findHalt(this.record, [killSwitch?.reason, remembered]));
+      if (!halt) return;
+      if (killSwitch && !staysOn(killSwitch)) await this.enableKillSwitch(halt).catch(note);
+      if (index !== undefined && this.record?.state !== "halted") await this.storeRecord(halt, index).catch(note);
+      if (problems.length > 0 && problems.join() !== this.lastProblems)
+        this.runtime.log("warning", `a layer of the trading halt cannot be checked or set: ${problems.join("; ")}`);
+      this.lastProblems = problems.join();
+    } finally {
+      this.checking = false;
+    }
+  }
+
+  /** Sends one alert for each halt, and one for its resume. */
+  announce(): void {
+    const { record } = this;
+    // A halt may have been resumed before it was seen.
+    const halt = this.halt ?? record;
+    if (!halt) return;
+    const facts = { since: halt.since, reason: halt.reason };
+    if (this.announced?.since !== halt.since || (this.halt && this.announced.resumed)) {
+      this.announced = { since: halt.since, resumed: false };
+      const summary = `Trading was halted: ${halt.reason}. Open positions stay open. To resume: gvfx trading resume`;
+      this.notify("trading-halt", "warning", summary, facts);
+    }
+    if (!this.halt && !this.announced.resumed) {
+      this.announced = { since: halt.since, resumed: true };
+      this.notify("trading-halt", "info", `Trading was resumed. The halt's reason was: ${halt.reason}`, facts);
+    }
+  }
+
+  /** @returns the key's index, for a check-and-set */
+  private async readRecord(): Promise<number> {
+    const { key } = this.settings;
+    const { status, text } = await this.consul.request("GET", key, "consistent");
+    const entry: KvEntry | undefined = status === 404 ? { ModifyIndex: 0 } : parsed<KvEntry[]>(text)?.[0];
+    if (![200, 404].includes(status) || !entry) throw new Error(`GET of ${key} answered ${status}`);
+    this.record = parseRecord(Buffer.from(entry.Value ?? "", "base64").toString("utf8"));
+    this.known = true;
+    return entry.ModifyIndex;
+  }
+
+  private async storeRecord(halt: Halt, index: number): Promise<void> {
+    const { key } = this.settings;
+    const { status, text } = await this.consul.request(
+      "PUT",
+      key,
+      `cas=${index}`,
+      formatRecord({ state: "halted", ...halt }),
+    );
+    if (status !== 200) throw new Error(`PUT of ${key} answered ${status}`);
+    if (text.trim() === "true") this.runtime.log("info", "stored the trading halt in Consul, for the gateways");
+  }
+
+  private async readKillSwitch(): Promise<KillSwitch> {
+    const config = await this.requestApi<AgentConfig>("GET", "/agent/config");
+    if (config.id === FALLBACK_CONFIG || typeof config.kill_switch !== "boolean")
+      throw new Error("the app cannot read its kill switch");
+    return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
+  }
+
+  private async enableKillSwitch(halt: Halt): Promise<void> {
+    const { enabled } = await this.requestApi<Partial<KillSwitch>>("POST", KILL_SWITCH_PATH, {
+      enabled: true,
+      reason: formatSwitchReason(halt),
+    });
+    if (enabled !== true) throw new Error("the kill switch is still off after it was set");
+    this.runtime.log("info", "turned the app's kill switch on, because trading is halted");
+  }
+
+  private async requestApi<T>(method: string, path: string, body?: object): Promise<T> {
+    const { api, apiToken } = this.settings;
+    const headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
+    const { status, text } = await call(`${api}${path}`, {
+      method,
+      headers,
+      body: body && JSON.stringify(body),
+      timeoutMs: API_TIMEOUT_MS,
+    });
+    const response = parsed<T>(text);
+    if (status !== 200 || !response) throw new Error(`${method} ${path} answered ${status}`);
+    return response;
+  }
+}

@@ -1,0 +1,5 @@
+/** Defined only in a bundle (constructs/jobs/runtime-bundle.cjs). */
+declare const BUNDLE_VERSION: string | undefined;
+
+/** Hash of the compiled program, shown in its log, status and metrics. */
+export const VERSION: string = typeof BUNDLE_VERSION === "undefined" ? "source" : BUNDLE_VERSION;

@@ -1,0 +1,92 @@
+/** Starts a program, with an error whenever it cannot start. Its end is one number. */
+import { spawn, type ChildProcess } from "node:child_process";
+import { accessSync, constants as files, statSync } from "node:fs";
+import { constants } from "node:os";
+import { delimiter, isAbsolute, join } from "node:path";
+import type { Duplex } from "node:stream";
+
+/** Where programs are looked for when the environment has no PATH, or one without the system's folders. */
+const SYSTEM_PATH = ["/usr/local/bin", "/usr/bin", "/bin", "/usr/sbin", "/sbin"];
+
+function isExecutable(path: string) {
+  try {
+    accessSync(path, files.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * The file that a command's first word means, found as a shell finds it.
+ * @param path as in PATH
+ */
+export function findProgram(word: string, path: string | undefined): string | undefined {
+  if (word.includes("/")) return isExecutable(word) ? word : undefined;
+  return (path ? path.split(delimiter) : SYSTEM_PATH)
+    .filter(isAbsolute)
+    .map((folder) => join(folder, word))
+    .find(isExecutable);
+}
+
+/** A tool of the system, even when PATH lacks its folder. */
+export function findSystemTool(name: string): string | undefined {
+  return findProgram(name, [...(process.env.PATH ?? "").split(delimiter), ...SYSTEM_PATH].join(delimiter));
+}
+
+/** The command with its program as a path, so no shell takes the word for something else. */
+export function resolveCommand(
+  command: readonly string[],
+  env: Readonly<Record<string, string | undefined>>,
+): string[] {
+  if (command.length === 0)
+    throw new Error("no command was given; give one after --, for example: -- bun run worker.ts");
+  const program = findProgram(command[0], env.PATH);
+  if (program === undefined)
+    throw new Error(
+      `${command[0]} cannot be started: no executable file of that name${command[0].includes("/") ? "" : ` in PATH (${env.PATH ?? SYSTEM_PATH.join(delimiter)})`}`,
+    );
+  return [program, ...command.slice(1)];
+}
+
+/** The exit code that a shell would report. */
+export function shellExitCode(code: number | null, signal: NodeJS.Signals | null) {
+  return code ?? 128 + (signal === null ? 0 : constants.signals[signal]);
+}
+
+export interface SpawnedProcess {
+  child: ChildProcess;
+  pid: number;
+  exited: Promise<{ code: number }>;
+  /** Our end of the child's file descriptor 3, if it was requested. */
+  channel?: Duplex;
+}
+
+/** Starts a program in a session of its own: Ctrl-C in a terminal reaches only us, and we decide what becomes of the worker. */
+export function spawnDetached(
+  command: readonly string[],
+  env: Readonly<Record<string, string | undefined>>,
+  input: "ignore" | "pipe",
+  { channel = false }: { readonly channel?: boolean } = {},
+): SpawnedProcess {
+  const child = spawn(command[0], command.slice(1), {
+    env,
+    stdio: [input, "inherit", "inherit", ...(channel ? ["pipe" as const] : [])],
+    detached: true,
+  });
+  // The event comes later than the missing PID. Without a listener it would end this program.
+  child.on("error", () => {});
+  if (child.pid === undefined)
+    throw new Error(
+      `${command[0]} cannot be started: no process could be created. Check the system's limits on processes, open files and memory.`,
+    );
+  const exited = new Promise<{ code: number }>((done) =>
+    child.once("exit", (code, signal) => done({ code: shellExitCode(code, signal) })),
+  );
+  return {
+    child,
+    pid: child.pid,
+    exited,
+    ...(channel ? { channel: child.stdio[3] as Duplex } : {}),
+  };
+}

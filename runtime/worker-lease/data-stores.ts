@@ -1,0 +1,168 @@
+/**
+ * The stores that the worker writes to, by its environment. The app never recovers from a first failure of its Postgres, and
+ * starts no ingest while a run of the former worker counts as running (30 minutes). So the lease is taken only once both
+ * stores answer, and its new holder ends those runs. A holder that gives the lease back ends its own worker's runs: the next
+ * worker may be legacy's, which knows of no lease.
+ */
+import { connect } from "node:net";
+import type { Outcome, LeaseClient } from "./consul";
+import { sendRequest, tryParseJson } from "./http";
+import { describeError, type Log } from "./log";
+
+interface ConvexResponse<Value> {
+  status?: string;
+  errorMessage?: string;
+  value: Value;
+}
+
+/** A row of the app's `ingestion_runs` table in Convex. */
+interface IngestionRun {
+  id: string;
+  status: string;
+  trigger: string;
+  started_at: string;
+  new_count?: number;
+  updated_count?: number;
+  error_count?: number;
+}
+
+const STORE_TIMEOUT_MS = 1_000;
+/** Values that the app reads as off. */
+const DISABLED_VALUES = ["", "0", "false", "no", "off"];
+/** Postgres, protocol 3.0: a connection begins with its length, the version and who it is. */
+const [POSTGRES_PROTOCOL_VERSION, STARTUP_PARAMETERS] = [3 << 16, "user\0gvfx\0\0"];
+/** Postgres, cannot_connect_now: it is starting, recovering or stopping. */
+const CANNOT_CONNECT_NOW = "C57P03\0";
+/** The most that the app lists at once. */
+const RUNS_PAGE_SIZE = 250;
+/** A run that starts further ahead is not the new worker's: its own worker's clock was wrong. */
+const MAX_CLOCK_SKEW_MS = 300_000;
+/** Not "failed", after which the app asks the exchange for nothing for five minutes. */
+const CLOSED_RUN_STATUS = "abandoned";
+const CLOSED_RUN_SUMMARY = "ended by the worker's lease: its worker is gone";
+
+/** @returns the same, for a worker with these stores */
+export function withDataStoreChecks(
+  lease: LeaseClient,
+  { owner, environment, log }: { owner: string; environment: Readonly<Record<string, string | undefined>>; log: Log },
+): LeaseClient {
+  const convex = (environment.CONVEX_URL ?? "").replace(/\/+$/, "");
+  const usesPostgres = Object.entries(environment).some(
+    ([key, value]) =>
+      /^TIMESCALE_.*_ENABLED$/.test(key) && !DISABLED_VALUES.includes((value ?? "").trim().toLowerCase()),
+  );
+  const postgres = usesPostgres ? environment.TIMESCALE_URL : undefined;
+  const findStoreProblems = async () =>
+    (await Promise.all([postgres && findPostgresProblem(postgres), convex && findConvexProblem(convex)]))
+      .filter(Boolean)
+      .join("; ");
+  /** Never rejects: runs that another worker left must not hold up this one. */
+  const closeRuns = (whose: string) =>
+    closeAbandonedRuns(convex, Date.now()).then(
+      (ended) => {
+        if (ended > 0) log("info", "runs-ended", `${ended} ingestion runs of ${whose} were closed`, { ended });
+      },
+      (error) =>
+        log(
+          "warning",
+          "runs-left",
+          `ingestion runs of ${whose} could not be closed: ${describeError(error)}. They may block ingestion for 30 minutes. Fix: gvfx data close-runs --on nomad`,
+        ),
+    );
+  /** Whether runs may be our worker's. A lease that was refused is given back, too, while another holder's worker runs. */
+  let heldLease = false;
+  return {
+    async perform(effect) {
+      // Our worker is dead by now, and no other can run yet.
+      if (effect.type === "release" && heldLease) {
+        heldLease = false;
+        await Promise.race([closeRuns("this worker"), new Promise((resolve) => setTimeout(resolve, STORE_TIMEOUT_MS))]);
+      }
+      const outcome: Outcome = await lease.perform(effect);
+      if (outcome.type === "observed" && outcome.owner === owner && outcome.holder === null) {
+        const why = await findStoreProblems();
+        if (why)
+          return { type: "observe-failed", why: `the worker is not started until its data stores respond: ${why}` };
+      }
+      if (outcome.type === "acquired" && convex) {
+        heldLease = true;
+        void closeRuns("the previous worker");
+      }
+      return outcome;
+    },
+  };
+}
+
+async function findConvexProblem(url: string) {
+  try {
+    const { status } = await sendRequest(`${url}/version`, { timeoutMs: STORE_TIMEOUT_MS }).response;
+    return status === 200 ? undefined : `Convex at ${url} answers with status ${status}`;
+  } catch (error) {
+    return `Convex at ${url}: ${describeError(error)}`;
+  }
+}
+
+/** As pg_isready does: any answer counts, except that Postgres is not ready. */
+function findPostgresProblem(url: string): Promise<string | undefined> {
+  const { hostname, port } = new URL(url);
+  return new Promise((resolve) => {
+    const socket = connect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 5432) });
+    const end = (why: string | undefined) => {
+      socket.destroy();
+      resolve(why === undefined ? undefined : `Postgres at ${hostname}: ${why}`);
+    };
+    socket.setTimeout(STORE_TIMEOUT_MS, () => end("no answer"));
+    socket.once("connect", () => {
+      const start = Buffer.alloc(8 + STARTUP_PARAMETERS.length);
+      start.writeInt32BE(start.length, 0);
+      start.writeInt32BE(POSTGRES_PROTOCOL_VERSION, 4);
+      start.write(STARTUP_PARAMETERS, 8, "latin1");
+      socket.write(start);
+    });
+    socket.once("data", (answer) =>
+      end(answer.includes(CANNOT_CONNECT_NOW) ? "it is starting or stopping" : undefined),
+    );
+    socket.once("error", (error) => end(describeError(error)));
+    socket.once("close", () => end("it closed the connection"));
+  });
+}
+
+/**
+ * Ends the scheduled runs that began before `now`, or far in the future: their worker is dead.
+ * @returns how many
+ */
+async function closeAbandonedRuns(convex: string, now: number): Promise<number> {
+  const callConvex = async <Value>(kind: "query" | "mutation", path: string, args: object) => {
+    const body = JSON.stringify({ path, args, format: "json" });
+    const { status, text } = await sendRequest(`${convex}/api/${kind}`, {
+      method: "POST",
+      body,
+      timeoutMs: 5 * STORE_TIMEOUT_MS,
+    }).response;
+    const answer = tryParseJson<ConvexResponse<Value>>(text);
+    if (status !== 200 || answer?.status !== "success")
+      throw new Error(`${path}: ${answer?.errorMessage ?? `status ${status}`}`);
+    return answer.value;
+  };
+  const { data } = await callConvex<{ data: IngestionRun[] }>("query", "ingestion_runs:list", {
+    source_type: "bingx",
+    page_size: RUNS_PAGE_SIZE,
+  });
+  const mayBeNew = (startedAt: number) => !(startedAt < now || startedAt > now + MAX_CLOCK_SKEW_MS);
+  const abandoned = data.filter(
+    (run) => run.status === "running" && run.trigger === "schedule" && !mayBeNew(Date.parse(run.started_at)),
+  );
+  await Promise.all(
+    abandoned.map((run) =>
+      callConvex("mutation", "ingestion_runs:complete", {
+        id: run.id,
+        status: CLOSED_RUN_STATUS,
+        new_count: run.new_count ?? 0,
+        updated_count: run.updated_count ?? 0,
+        error_count: run.error_count ?? 0,
+        error_summary: CLOSED_RUN_SUMMARY,
+      }),
+    ),
+  );
+  return abandoned.length;
+}

@@ -1,0 +1,274 @@
+/** Drives the protocol: gives it events and the time, and performs the effects that it returns. */
+import type { LeaseClient, Outcome } from "./consul";
+import type { Containment, StartedWorker } from "./containment";
+import type { Fence } from "./fence";
+import { initialState, remainingMs, step, type State, type Effect, type Settings } from "./protocol";
+import { describeError, type Log } from "./log";
+import type { PublicAddressMonitor } from "./public-address";
+
+/** How often a deadline is looked at. One timer for it would be late after a suspend, in which timers stand still. */
+const TICK_MS = 100;
+/** A loop that stands still for longer counts as unhealthy. */
+const STALL_THRESHOLD_MS = 5_000;
+/** Longest wait for the worker's exit code after a kill. Everything is dead then, so it comes within milliseconds. */
+const EXIT_CODE_TIMEOUT_MS = 1_000;
+/** A kill takes milliseconds; what is stuck in the kernel for longer ends no sooner by waiting. */
+const FINAL_KILL_TIMEOUT_MS = 2_000;
+/** Exit code of an error of this program's own, as sysexits.h has it. */
+export const EXIT_INTERNAL_ERROR = 70;
+
+const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+interface LeaseLoopOptions {
+  settings: Settings;
+  command: string[];
+  environment: Record<string, string>;
+  consul: LeaseClient;
+  containment: Containment;
+  publicAddress?: Pick<PublicAddressMonitor, "address" | "expected">;
+  fence?: Pick<Fence, "environment" | "guard" | "renew" | "state">;
+  now: () => number;
+  log: Log;
+  exit: (code: number) => void;
+}
+
+export class LeaseLoop {
+  readonly settings: Settings;
+  private readonly command: string[];
+  private readonly environment: Record<string, string>;
+  private readonly consul: LeaseClient;
+  private readonly containment: Containment;
+  readonly publicAddress: LeaseLoopOptions["publicAddress"];
+  readonly fence: LeaseLoopOptions["fence"];
+  readonly now: () => number;
+  private readonly log: Log;
+  private readonly exit: (code: number) => void;
+  state: State;
+  private tickedAt: number;
+  private timer: NodeJS.Timeout | undefined;
+  child: StartedWorker | undefined;
+  /** Also true when nothing was started. */
+  private childEnded = true;
+  private startFailed = false;
+  /** Whether an internal error has stopped the loop. */
+  private broken = false;
+  private readonly queue: Outcome[] = [];
+  private busy = false;
+  readonly counts = { renewed: 0, "renew-failed": 0, "renew-lost": 0, acquired: 0, start: 0, kill: 0 };
+
+  constructor({
+    settings,
+    command,
+    environment,
+    consul,
+    containment,
+    publicAddress,
+    fence,
+    now,
+    log,
+    exit,
+  }: LeaseLoopOptions) {
+    this.settings = settings;
+    this.command = command;
+    this.environment = environment;
+    this.consul = consul;
+    this.containment = containment;
+    this.publicAddress = publicAddress;
+    this.fence = fence;
+    this.now = now;
+    this.log = log;
+    this.exit = exit;
+    this.state = initialState(now());
+    this.tickedAt = now();
+  }
+
+  /** Ticks from now on. */
+  run() {
+    this.dispatch({ type: "tick" });
+    this.scheduleTick();
+  }
+
+  private scheduleTick() {
+    clearTimeout(this.timer);
+    if (this.broken || this.state.phase === "done") return;
+    // Without a lease only the next look is due: the longer wait saves nine wakings in ten. At most a second, since the health check takes a silent loop for a stalled one.
+    const waitMs =
+      this.state.session === null ? Math.min(Math.max(this.state.dueAt - this.now(), TICK_MS), 1_000) : TICK_MS;
+    this.timer = setTimeout(() => this.run(), waitMs);
+  }
+
+  /** Passes on an event with the present time, and then a tick: effects that became due are performed at once. */
+  dispatch(outcome: Outcome) {
+    if (this.broken) return;
+    this.queue.push(outcome);
+    if (this.busy) return;
+    this.busy = true;
+    try {
+      for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) {
+        this.advance(next);
+        if (next.type !== "tick") this.advance({ type: "tick" });
+      }
+    } catch (error) {
+      void this.fail(error);
+    } finally {
+      this.busy = false;
+    }
+  }
+
+  private advance(outcome: Outcome) {
+    const before = this.state;
+    const at = this.now();
+    const { state, effects } = step(this.settings, before, { ...outcome, at });
+    this.state = state;
+    this.tickedAt = at;
+    if (outcome.type in this.counts) this.counts[outcome.type as keyof LeaseLoop["counts"]] += 1;
+    if (state.session !== null && before.session === null) this.scheduleTick();
+    // In standby, a new reason for waiting is logged, too.
+    if (state.phase !== before.phase || (state.phase === "standby" && state.reason !== before.reason))
+      this.logPhase(before, at);
+    if (state.renewedAt > before.renewedAt && this.child) this.fence?.renew(this.deadline);
+    for (const effect of effects) this.perform(effect);
+  }
+
+  /** When everything must be killed, if no further renewal succeeds; on our clock. */
+  private get deadline() {
+    return this.state.renewedAt + this.settings.timing.killAfterMs;
+  }
+
+  private logPhase(before: State, at: number) {
+    const { phase, reason, session } = this.state;
+    const remaining = remainingMs(this.settings, this.state, at);
+    const urgent =
+      (phase === "draining" && this.state.exitCode === null) ||
+      (phase === "killing" && (this.state.exitCode === null || !this.childEnded));
+    const change = phase === before.phase ? phase : `${before.phase} -> ${phase}`;
+    this.log(urgent ? "warning" : "info", "phase", `${change}${reason ? `: ${reason}` : ""}`, {
+      from: before.phase,
+      to: phase,
+      reason,
+      session: session ?? before.session,
+      remainingMs: remaining === null ? null : Math.round(remaining),
+      afterMs: Math.round(at - before.since),
+    });
+  }
+
+  private perform(effect: Effect) {
+    switch (effect.type) {
+      case "start":
+        return this.start();
+      case "signal":
+        return this.signal(effect.signal as NodeJS.Signals);
+      case "kill":
+        return void this.kill().then(
+          () => this.dispatch({ type: "dead" }),
+          (error) => this.fail(error),
+        );
+      case "exit":
+        clearTimeout(this.timer);
+        this.log("info", "exit", `the lease program exits with code ${effect.code}`, { code: effect.code });
+        return this.exit(effect.code);
+      default:
+        return void this.consul
+          .perform(effect)
+          .then((outcome) => this.dispatch(outcome))
+          .catch((error) => this.fail(error));
+    }
+  }
+
+  private start() {
+    try {
+      const child = this.containment.start(
+        this.command,
+        this.fence ? this.fence.environment(this.environment) : this.environment,
+        { channel: this.fence !== undefined },
+      );
+      this.child = child;
+      this.childEnded = false;
+      this.counts.start += 1;
+      this.log("info", "child-started", `the worker runs: ${this.command.join(" ")}`, { pid: child.pid });
+      this.fence?.guard(child, this.deadline, (why) => this.reportStartFailure(why));
+      void child.exited.then(({ code }) => {
+        this.childEnded = true;
+        this.log("info", "child-ended", `the worker exited with code ${code}`, { code });
+        this.dispatch({ type: "child-exited", code });
+      });
+    } catch (error) {
+      this.reportStartFailure(describeError(error));
+    }
+  }
+
+  private reportStartFailure(why: string) {
+    this.startFailed = true;
+    this.log(
+      "error",
+      "start-failed",
+      `the worker cannot be started: ${why}. Correct the command or the machine; the lease is released and this program exits`,
+    );
+    this.dispatch({ type: "start-failed" });
+  }
+
+  private signal(name: NodeJS.Signals) {
+    try {
+      this.containment.signal(name);
+    } catch (error) {
+      // It has just ended, or has other rights by now; the kill that follows needs neither.
+      this.log("warning", "signal-failed", `${name} did not reach the worker: ${describeError(error)}`);
+    }
+  }
+
+  private async kill() {
+    if (!this.childEnded) this.counts.kill += 1;
+    const began = this.now();
+    await this.containment.killAll();
+    // Waits for this worker's end, which must never be taken for the next one's.
+    await Promise.race([this.child?.exited, sleep(EXIT_CODE_TIMEOUT_MS)]);
+    this.child = undefined;
+    this.log("info", "all-dead", "no worker process is left", { tookMs: Math.round(this.now() - began) });
+  }
+
+  /** A signal to the worker that means nothing to the lease. */
+  forwardSignal(name: NodeJS.Signals) {
+    this.log(
+      "info",
+      "signal",
+      `${name}: ${this.child ? "passed on to the worker" : "no worker runs, nothing to pass it on to"}`,
+    );
+    if (this.child) this.signal(name);
+  }
+
+  /** After an internal error nothing may run unwatched: everything is killed, then this program ends. */
+  async fail(error: unknown) {
+    if (this.broken) return;
+    this.broken = true;
+    clearTimeout(this.timer);
+    const stack = error instanceof Error ? error.stack : undefined;
+    this.log(
+      "error",
+      "internal-error",
+      `internal error in the lease program: ${describeError(error)}. Everything that was started is killed; the lease is free once its session and the lock-delay expire. Report it with this line`,
+      { stack },
+    );
+    try {
+      // Our end ends them too: the container's init goes with us, and on a host each start dies with its parent.
+      await Promise.race([this.containment.killAll(), sleep(FINAL_KILL_TIMEOUT_MS)]);
+    } catch (failure) {
+      this.log(
+        "error",
+        "kill-failed",
+        `killing failed: ${describeError(failure)}; this program exits, which terminates the remaining processes`,
+      );
+    }
+    this.exit(EXIT_INTERNAL_ERROR);
+  }
+
+  health(): { ok: boolean; detail: string } {
+    const silentMs = this.now() - this.tickedAt;
+    if (this.broken) return { ok: false, detail: "an internal error; see the log" };
+    if (this.startFailed) return { ok: false, detail: "the worker cannot be started; see the log" };
+    if (silentMs > STALL_THRESHOLD_MS)
+      return { ok: false, detail: `the loop has not ticked for ${Math.round(silentMs)} ms` };
+    if (this.state.phase === "killing" && this.now() - this.state.since > STALL_THRESHOLD_MS)
+      return { ok: false, detail: "the worker's processes were killed but are still alive" };
+    return { ok: true, detail: this.state.phase };
+  }
+}

@@ -1,0 +1,92 @@
+/** /healthz, /state and /metrics. */
+import { createServer, type Server } from "node:http";
+import type { LeaseLoop } from "./loop";
+import { remainingMs } from "./protocol";
+import { collectMetrics, type MetricsSnapshot } from "./metrics";
+import type { LeaseSettings } from "./settings";
+import type { FailureLog } from "./failure-log";
+import { VERSION } from "../version";
+
+export function stateResponse(
+  { owner, node }: LeaseSettings,
+  { settings, state, child, publicAddress, fence, now }: LeaseLoop,
+) {
+  const at = now();
+  const remaining = remainingMs(settings, state, at);
+  return {
+    phase: state.phase,
+    // Shown for people; nothing is decided by the wall clock.
+    since: new Date(Date.now() - (at - state.since)).toISOString(),
+    reason: state.reason,
+    session: state.session,
+    remainingMs: remaining === null ? null : Math.round(remaining),
+    owner,
+    node,
+    childPid: child?.pid ?? null,
+    fence: fence?.state ?? "none",
+    ...(publicAddress ? { publicAddress: publicAddress.address, publicAddressExpected: publicAddress.expected } : {}),
+    version: VERSION,
+  };
+}
+
+export function metricsSnapshot(
+  { owner, node }: LeaseSettings,
+  { settings, state, counts, publicAddress, fence, now }: LeaseLoop,
+): MetricsSnapshot {
+  const at = now();
+  return {
+    phase: state.phase,
+    running: state.running,
+    remainingMs: remainingMs(settings, state, at),
+    sinceRenewalMs: state.session === null || state.renewedAt === -Infinity ? null : at - state.renewedAt,
+    counts,
+    fenced: fence?.state === "armed",
+    addressExpected: publicAddress?.expected ?? null,
+    owner,
+    node,
+    version: VERSION,
+  };
+}
+
+/** @returns once it listens; rejects when it cannot */
+export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, failureLog: FailureLog): Promise<Server> {
+  const json = (value: unknown) => ({ type: "application/json", text: `${JSON.stringify(value)}\n` });
+  const pages: Map<string, () => Promise<{ status: number; type: string; text: string }>> = new Map(
+    Object.entries({
+      "/healthz": async () => {
+        const { ok, detail } = loop.health();
+        return { status: ok ? 200 : 503, ...json({ status: ok ? "ok" : "ill", detail }) };
+      },
+      "/state": async () => ({ status: 200, ...json(stateResponse(settings, loop)) }),
+      "/metrics": async () => ({
+        status: 200,
+        type: "text/plain; version=0.0.4",
+        text: await collectMetrics(() => metricsSnapshot(settings, loop), {
+          childUrl: settings.childMetricsUrl,
+          failureLog,
+        }),
+      }),
+    }),
+  );
+  const missing = async () => ({
+    status: 404,
+    type: "text/plain",
+    text: `not found; there are ${[...pages.keys()].join(", ")}\n`,
+  });
+  const server = createServer((req, res) => {
+    const page = pages.get((req.url ?? "/").split("?")[0]) ?? missing;
+    page().then(
+      ({ status, type, text }) => res.writeHead(status, { "content-type": type }).end(text),
+      () => res.destroy(),
+    );
+  });
+  return new Promise((resolve, reject) => {
+    server.once("error", reject);
+    server.listen(settings.port, settings.address ?? "0.0.0.0", () => {
+      // What goes wrong from here on is one connection's trouble.
+      server.off("error", reject);
+      server.on("error", () => undefined);
+      resolve(server);
+    });
+  });
+}
