@@ -1,4 +1,7 @@
-/** What the lease program asks of Consul (runtime/worker-lease/consul.mjs), against what the worker's role and the legacy token may do. */
+/**
+ * Compares the Consul permissions that the lease program needs (runtime/worker-lease/consul.ts) with those of the
+ * worker's role and the legacy token.
+ */
 import { consulPolicyText, jobRules, legacyLeaseRules } from "../../constructs/consul/consul-rules";
 import { servicesOf } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
@@ -9,11 +12,11 @@ import { rights } from "./rule-holders";
 const NODES = production.nodes.map((node) => node.name);
 const { workerOwner, workerLease } = kvPaths("gvfx");
 const lease = [
-  // get and check-index ask for read (agent/consul/kvs_endpoint.go, kvsPreApply, and what is filtered from an answer)
+  // get and check-index require read access (kvsPreApply in agent/consul/kvs_endpoint.go, and response filtering).
   { type: "key", label: workerOwner, access: "read" },
-  // lock and unlock ask for write, which includes read
+  // lock and unlock require write access, which includes read access.
   { type: "key", label: workerLease, access: "write" },
-  // create, renew and destroy ask for write on the session's node (agent/consul/session_endpoint.go)
+  // create, renew and destroy require write access on the session's node (agent/consul/session_endpoint.go).
   ...NODES.map((label) => ({ type: "session", label, access: "write" })),
 ];
 const rightsOf = (rules: Parameters<typeof consulPolicyText>[0]) =>

@@ -70,7 +70,7 @@ test("it is told the environment's keys and times, and by Nomad what only the no
   });
 });
 
-/** The settings as Nomad renders them. */
+/** Returns the lease settings as Nomad renders them on a node. */
 const rendered = (env: Environment): unknown =>
   JSON.parse(
     JSON.stringify(leaseSettings(env))
@@ -88,7 +88,7 @@ test("property: the lease program takes all times that an environment may have",
   const from = (min: number, max: number) => fc.integer({ min, max });
   let taken = 0;
   fc.assert(
-    // Steps from one time to the next, so many fall on either side of what is refused.
+    // Generates the differences between the durations, so that many cases fall on each side of the validation limits.
     fc.property(
       from(7_800, 8_500),
       from(900, 1_500),

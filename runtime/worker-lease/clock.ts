@@ -1,13 +1,13 @@
 /**
- * A clock that goes on while the machine is suspended, and that cannot be set.
- * In a suspend, timers and the monotonic clock stand still, but a session does not.
+ * A clock that keeps counting while the machine is suspended, and that cannot be set. During a suspend, timers and the
+ * monotonic clock stop, but the Consul session's TTL does not.
  */
 import { closeSync, openSync, readSync } from "node:fs";
 
-/** Linux's time since boot, suspends included, with hundredths of a second. */
+/** Linux's time since boot, including suspends, with a resolution of 10 ms. */
 const UPTIME_FILE = "/proc/uptime";
 
-/** @returns milliseconds since boot; undefined where the system does not say */
+/** Returns a clock that reads the milliseconds since boot, or undefined if the uptime file cannot be read. */
 function openBootClock(path = UPTIME_FILE): () => number | undefined {
   let file = -1;
   try {
@@ -22,19 +22,19 @@ function openBootClock(path = UPTIME_FILE): () => number | undefined {
       if (Number.isFinite(seconds)) return seconds * 1000;
       closeSync(file);
     } catch {
-      // Below: the monotonic clock alone.
+      // Returning undefined makes the caller use only the monotonic clock.
     }
     return undefined;
   };
 }
 
-/** Less is rounding, or the wall clock's slewing. */
+/** Threshold for a wall-clock jump. A smaller difference from the monotonic clock is rounding or clock slewing. */
 const MIN_GAP_MS = 50;
 
 /**
- * For macOS, which has no /proc: monotonic time plus every leap forward of the wall clock. A suspend is such a leap.
- * So is a clock that is set forward, which only ends the lease early. One that is set back changes nothing.
- * @returns milliseconds
+ * Returns a substitute for the boot clock on macOS, which has no /proc: monotonic milliseconds plus every forward jump
+ * of the wall clock. A suspend is such a jump. Setting the clock forward is one too, but only ends the lease early.
+ * Setting the clock back has no effect.
  */
 export function estimatedBootClock({
   monotonic = () => performance.now(),
@@ -44,7 +44,7 @@ export function estimatedBootClock({
   let lastWall = wall();
   let gaps = 0;
   return () => {
-    // The monotonic readings enclose both of the wall clock, so a pause between two readings is no gap.
+    // The monotonic interval encloses both wall-clock readings, so a pause between readings never counts as a jump.
     const [start, wallNow, end] = [monotonic(), wall(), monotonic()];
     const gap = wallNow - lastWall - (end - before);
     if (gap > MIN_GAP_MS) gaps += gap;
@@ -54,16 +54,14 @@ export function estimatedBootClock({
 }
 
 /**
- * Combines two clocks: the monotonic clock is finer, the time since boot counts
- * suspends. Never goes back.
- * @param sources milliseconds each
- * @returns milliseconds since the start
+ * Returns a clock that counts milliseconds from this call and never runs backwards. It combines the monotonic clock,
+ * which is more precise, with the boot clock, which counts suspends. Both sources return milliseconds.
  */
 export function suspendAwareClock({
   monotonic = () => performance.now(),
   boot = process.platform === "linux" ? openBootClock() : estimatedBootClock(),
 }: { monotonic?: () => number; boot?: () => number | undefined } = {}): () => number {
-  // In this order, here and below: a pause between the two readings must not count as a suspend.
+  // Always read the boot clock first, so that a pause between the two readings does not count as a suspend.
   const bootStart = boot();
   const start = monotonic();
   let suspended = 0;

@@ -1,16 +1,25 @@
-/** Asks Consul wherever it answers: the local agents first, then the servers. */
+/** Sends requests to Consul with failover: to the local agents first, then to the servers. */
 import { readFileSync } from "node:fs";
 import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
 import { describeError, type Log } from "./log";
 import { sendRequest, type HttpResponse } from "./http";
 
-/** Without an answer for so long, the next one is asked as well: an agent answers in some 10 ms, and a renewal has some seconds in all. */
+/**
+ * Delay before an unanswered request is also sent to the next endpoint. An agent responds in about 10 ms, and a renewal
+ * has only a few seconds in total.
+ */
 const HEDGE_DELAY_MS = 400;
-/** One that failed is asked after the others for so long: a stalled agent costs one HEDGE_MS in it, and not one a request. */
+/**
+ * Time for which a failed endpoint is tried after the others. A stalled agent then costs one hedge delay per period
+ * instead of one per request.
+ */
 const FAILURE_PENALTY_MS = 10_000;
 
-/** Of a connection that failed: longer than any request on it may take, which is less than half of Consul's longest lock-delay. */
+/**
+ * Delay before a failed endpoint's old connections are closed. It exceeds any request timeout, which is less than half
+ * of Consul's maximum lock-delay.
+ */
 const OLD_CONNECTION_CLOSE_MS = 60_000;
 
 export interface EndpointFailure {
@@ -19,27 +28,33 @@ export interface EndpointFailure {
   text: string;
 }
 
-/** Nobody gave an answer that decides. */
+/** Every endpoint that was tried failed, timed out, or returned a status that calls for another endpoint. */
 export class NoUsableResponseError extends Error {
   /** The first failure with status 403, if any. */
   readonly refused: EndpointFailure | undefined;
 
-  /** @param failures one an endpoint that was asked */
+  /** @param failures one for each endpoint that was tried */
   constructor(failures: readonly EndpointFailure[]) {
     super(failures.map(({ url, text }) => `${url}: ${text}`).join("; ") || "no endpoint was queried");
     this.refused = failures.find(({ status }) => status === 403);
   }
 }
 
-/** Of the whole endpoint, or of its view: another one may know better. 403: a new token is not known everywhere at once. */
+/**
+ * Returns whether an HTTP status may be specific to one endpoint, so that another could succeed. This includes 403,
+ * because a new token does not reach all endpoints at once.
+ */
 const shouldTryNextEndpoint = (status: number) => status >= 500 || status === 429 || status === 403;
 
-/** One agent or server, and the connection to it: kept while all is well, since a new one with TLS costs more than all else that the lease does. */
+/**
+ * A Consul agent or server, and the connection to it. The connection is kept alive until a request fails, because a TLS
+ * handshake costs more than everything else that the lease program does.
+ */
 class Endpoint {
   readonly url: string;
   agent: HttpAgent;
   failedAt = -Infinity;
-  /** Whether there may be a connection that was kept. */
+  /** Whether the next request may use an existing keep-alive connection. */
   mayReuseConnection = false;
 
   constructor(url: string) {
@@ -48,9 +63,8 @@ class Endpoint {
   }
 
   /**
-   * One that was kept open through a partition is silent for as long as its
-   * retransmissions pause, when a new one works again: after any failure the next
-   * request gets a new one. Those under way go on.
+   * Makes the next request open a new connection, and lets requests in flight continue. After a partition, an old
+   * connection stays silent during its TCP retransmission backoff, while a new connection already works.
    */
   reconnect() {
     const { agent } = this;
@@ -64,6 +78,7 @@ class Endpoint {
   }
 }
 
+/** The configured Consul agents and servers, with hedged requests and failover between them. */
 export class ConsulEndpoints {
   private readonly endpoints: Endpoint[];
   private readonly caFile: string | undefined;
@@ -72,7 +87,7 @@ export class ConsulEndpoints {
   /** The endpoint that gave the last usable response. */
   private lastResponder: Endpoint;
 
-  /** @param urls in the order in which they are asked */
+  /** @param urls in order of preference */
   constructor(urls: readonly string[], { caFile, now, log }: { caFile?: string; now: () => number; log: Log }) {
     this.endpoints = urls.map((url) => new Endpoint(url));
     this.caFile = caFile;
@@ -81,7 +96,7 @@ export class ConsulEndpoints {
     this.lastResponder = this.endpoints[0];
   }
 
-  /** Those that failed lately last, the one that failed longest ago first. */
+  /** Returns the endpoints in configured order, but with recently failed ones last, oldest failure first. */
   private inPreferenceOrder() {
     const recentFailureAt = ({ failedAt }: Endpoint) =>
       this.now() - failedAt < FAILURE_PENALTY_MS ? failedAt : -Infinity;
@@ -91,12 +106,13 @@ export class ConsulEndpoints {
   }
 
   /**
-   * Every request of the lease may arrive twice, or late: renewing, reading, giving
-   * back and destroying have one outcome however often they are done; a session that
-   * is made twice holds nothing and ends by itself; and a session takes a lock that it
-   * holds already once more. One that arrives after the release ends with the session.
-   * @param request `timeoutMs`: over all endpoints
-   * @throws Unanswered when nobody answers in time, or only by what leaves it open
+   * Sends a PUT request, and returns the first usable response of any endpoint.
+   *
+   * A request may therefore arrive twice or late, which is safe: renew, read, release and destroy are idempotent; a
+   * duplicate session holds no lock and expires; and a session may reacquire its own lock. A lock that is acquired
+   * after the release ends with its session.
+   * @param request `timeoutMs` covers all endpoints together
+   * @throws NoUsableResponseError if no endpoint gives a usable response in time
    */
   send(
     path: string,
@@ -104,10 +120,10 @@ export class ConsulEndpoints {
   ): Promise<HttpResponse> {
     const order = this.inPreferenceOrder();
     const endsAt = this.now() + timeoutMs;
-    // Never less than nothing: this process, or the machine, may have stood still.
+    // Clamped to zero, because this process or the machine may have been paused past the timeout.
     const remainingMs = () => Math.max(0, Math.round(endsAt - this.now()));
     const ca = this.readCaCertificate();
-    /** asked, not answered yet: how to let go of them */
+    /** The abort function of each request that is still waiting for a response. */
     const inFlight = new Map<Endpoint, () => void>();
     const failures: EndpointFailure[] = [];
     return new Promise((resolve, reject) => {
@@ -157,7 +173,7 @@ export class ConsulEndpoints {
           (error) => {
             if (settled || !mayReuseConnection || error.code === "TIMEOUT")
               return handleFailure(endpoint, { text: describeError(error) });
-            // The other side has closed it meanwhile, which says nothing of a new one.
+            // The peer closed the keep-alive connection. A new connection may work, so retry the same endpoint.
             inFlight.delete(endpoint);
             endpoint.reconnect();
             order.unshift(endpoint);
@@ -174,7 +190,10 @@ export class ConsulEndpoints {
     endpoint.reconnect();
   }
 
-  /** @param unresponsive asked before it or beside it, and not heard of */
+  /**
+   * Marks `endpoint` as healthy, and logs a switch of endpoints.
+   * @param unresponsive endpoints that got the same request and have not responded; they are marked as failed
+   */
   private recordSuccess(endpoint: Endpoint, unresponsive: readonly Endpoint[], failures: readonly EndpointFailure[]) {
     endpoint.failedAt = -Infinity;
     endpoint.mayReuseConnection = true;
@@ -196,13 +215,13 @@ export class ConsulEndpoints {
     this.lastResponder = endpoint;
   }
 
-  /** Read anew as well: an authority that is exchanged needs no restart. */
+  /** Reads the CA file. Called for each request, so that rotating the CA needs no restart. */
   private readCaCertificate() {
     if (this.caFile === undefined) return undefined;
     try {
       return readFileSync(this.caFile, "utf8");
     } catch {
-      // Without it an https endpoint is not trusted, and says so.
+      // Without the CA, a request to an https endpoint fails with a certificate error, which is logged.
       return undefined;
     }
   }

@@ -1,4 +1,4 @@
-/** The lease's requests to Consul; each effect of the protocol is answered by exactly one event. */
+/** Performs the lease protocol's Consul requests. Each request results in exactly one protocol event. */
 import { NoUsableResponseError, type ConsulEndpoints } from "./consul-endpoints";
 import { tryParseJson, type HttpResponse } from "./http";
 import type { Effect, Event } from "./protocol";
@@ -6,11 +6,12 @@ import type { LeaseSettings } from "./settings";
 import type { TokenFile } from "./token";
 import type { FailureLog } from "./failure-log";
 
-/** the effects that are requests to Consul */
+/** A protocol effect that is a request to Consul. */
 export type LeaseRequest = Exclude<Effect, { type: "start" | "signal" | "kill" | "exit" }>;
 
 type WithoutTime<E> = E extends unknown ? Omit<E, "at"> : never;
 
+/** A protocol event before the loop adds its timestamp. */
 export type Outcome = WithoutTime<Event>;
 
 export interface LeaseSnapshot {
@@ -19,10 +20,10 @@ export interface LeaseSnapshot {
   holder: string | null;
 }
 
-/** Consul reports missing rights within a 409, or leaves out of its answer what the token may not read. */
+/** Matches an ACL denial in the body of a transaction's 409 response. (A denied read just omits the key.) */
 const ACL_DENIAL_PATTERN = /permission denied|ACL not found/i;
 
-/** Failed, and asking another server does not help: an operator must act. */
+/** The Consul token is missing or lacks permissions. Trying another server does not help; an operator must act. */
 class AccessDeniedError extends Error {}
 
 /** A key in the results of a Consul transaction. `Value` is base64-encoded. */
@@ -68,7 +69,7 @@ export class ConsulLeaseClient {
     this.leaseValue = Buffer.from(holder).toString("base64");
   }
 
-  /** @returns never rejects */
+  /** Performs a request, and returns the resulting event. Never rejects: an error becomes a failure event. */
   async perform(effect: LeaseRequest): Promise<Outcome> {
     try {
       const outcome = await this.execute(effect);
@@ -93,7 +94,10 @@ export class ConsulLeaseClient {
     }
   }
 
-  /** @throws Error when it is not known what happened */
+  /**
+   * Sends the Consul API calls for a request, and translates the response into an event.
+   * @throws Error if the request's result is unknown
+   */
   private async execute(effect: LeaseRequest): Promise<Outcome> {
     const { owner, lease } = this.settings.keys;
     switch (effect.type) {
@@ -102,7 +106,7 @@ export class ConsulLeaseClient {
 
       case "create-session": {
         const { node, timing } = this.settings;
-        // Without checks: with the default one, gossip ends the session of a node that is merely cut off.
+        // No node checks: with the default check, gossip invalidates the session of a node that is only partitioned.
         const session = {
           Name: lease,
           Node: node,
@@ -140,7 +144,7 @@ export class ConsulLeaseClient {
         const { status, text } = await this.send("/v1/txn", [
           { KV: { Verb: "unlock", Key: lease, Value: this.leaseValue, Session: effect.session } },
         ]);
-        // 409: it does not hold the lock, which is all that was asked for.
+        // 409 means that the session does not hold the lock, which is the goal of a release.
         if (status === 200 || status === 409) return { type: "released", session: effect.session };
         throw unexpectedResponseError("releasing the lease", status, text);
       }
@@ -154,9 +158,9 @@ export class ConsulLeaseClient {
   }
 
   /**
-   * The read decides whether the lease is ours: its answer comes from a leader that the
-   * other servers confirmed. A renewal may be answered by a former leader, and its 404
-   * may come from a leader that has not read all of its log yet.
+   * Renews the session, then checks with a consistent read that it still holds the lock. Only the read is
+   * authoritative, because it comes from a leader that a quorum confirmed. A renewal may be answered by a deposed
+   * leader, and its 404 may come from a leader that has not yet applied its entire log.
    */
   private async renew(session: string): Promise<Outcome> {
     const sentAt = this.now();
@@ -171,7 +175,7 @@ export class ConsulLeaseClient {
     return { type: "renewed", session, sentAt, owner };
   }
 
-  /** Owner and holder at one instant. */
+  /** Reads the owner key and the lock's holder in one consistent transaction. */
   private async readSnapshot(): Promise<LeaseSnapshot> {
     const keys = [this.settings.keys.owner, this.settings.keys.lease];
     const { status, text } = await this.send(
@@ -182,7 +186,7 @@ export class ConsulLeaseClient {
       (key) => tryParseJson<TransactionResponse>(text)?.Results?.find?.((result) => result?.KV?.Key === key)?.KV,
     );
     if (status !== 200) throw unexpectedResponseError("reading owner and lease", status, text);
-    // A key that is not there is answered as empty; one that may not be read is left out.
+    // Consul returns a missing key as empty, but omits a key that the token may not read.
     if (found.some((entry) => entry === undefined))
       throw new AccessDeniedError(
         `the response omits ${keys.filter((_, i) => found[i] === undefined).join(" and ")}, which the token may not read`,
@@ -208,7 +212,7 @@ export class ConsulLeaseClient {
     return answer;
   }
 
-  /** @returns for the state; told in full to the log */
+  /** Logs a failed request with its details and a fix, and returns a short reason for the protocol's state. */
   private reportFailure(error: unknown): string {
     const { keys, node, tokenFile } = this.settings;
     const why = error instanceof Error ? error.message : String(error);
@@ -243,10 +247,7 @@ export class ConsulLeaseClient {
   }
 }
 
-/**
- * @param text of a 409
- * @returns what the transaction's operations complain of
- */
+/** Returns the error messages in the body of a transaction's 409 response, as one string. */
 function formatTransactionErrors(text: string): string {
   const errors = tryParseJson<TransactionResponse>(text)?.Errors;
   return Array.isArray(errors) ? errors.map((error) => error?.What).join("; ") : text.trim().slice(0, 200);

@@ -1,11 +1,11 @@
-/** Starts a program, with an error whenever it cannot start. Its end is one number. */
+/** Finds and spawns programs. A failure to start is thrown, and an exit is reported as a shell exit code. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { accessSync, constants as files, statSync } from "node:fs";
 import { constants } from "node:os";
 import { delimiter, isAbsolute, join } from "node:path";
 import type { Duplex } from "node:stream";
 
-/** Where programs are looked for when the environment has no PATH, or one without the system's folders. */
+/** Directories to search for programs if PATH is unset or lacks the system directories. */
 const SYSTEM_PATH = ["/usr/local/bin", "/usr/bin", "/bin", "/usr/sbin", "/sbin"];
 
 function isExecutable(path: string) {
@@ -18,8 +18,8 @@ function isExecutable(path: string) {
 }
 
 /**
- * The file that a command's first word means, found as a shell finds it.
- * @param path as in PATH
+ * Returns the executable file for a command's first word, found as a shell would find it.
+ * @param path a directory list in the format of PATH
  */
 export function findProgram(word: string, path: string | undefined): string | undefined {
   if (word.includes("/")) return isExecutable(word) ? word : undefined;
@@ -29,12 +29,12 @@ export function findProgram(word: string, path: string | undefined): string | un
     .find(isExecutable);
 }
 
-/** A tool of the system, even when PATH lacks its folder. */
+/** Returns the path of a tool, searching PATH and then the system directories. */
 export function findSystemTool(name: string): string | undefined {
   return findProgram(name, [...(process.env.PATH ?? "").split(delimiter), ...SYSTEM_PATH].join(delimiter));
 }
 
-/** The command with its program as a path, so no shell takes the word for something else. */
+/** Replaces the command's program name with its path, so that a shell cannot interpret the name differently. */
 export function resolveCommand(
   command: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
@@ -49,7 +49,7 @@ export function resolveCommand(
   return [program, ...command.slice(1)];
 }
 
-/** The exit code that a shell would report. */
+/** Returns the exit code that a shell would report: 128 + n if signal n ended the process. */
 export function shellExitCode(code: number | null, signal: NodeJS.Signals | null) {
   return code ?? 128 + (signal === null ? 0 : constants.signals[signal]);
 }
@@ -62,7 +62,10 @@ export interface SpawnedProcess {
   channel?: Duplex;
 }
 
-/** Starts a program in a session of its own: Ctrl-C in a terminal reaches only us, and we decide what becomes of the worker. */
+/**
+ * Spawns a program in a new session, so that Ctrl-C in a terminal reaches only the lease program, which then decides
+ * how to stop the worker.
+ */
 export function spawnDetached(
   command: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
@@ -74,7 +77,7 @@ export function spawnDetached(
     stdio: [input, "inherit", "inherit", ...(channel ? ["pipe" as const] : [])],
     detached: true,
   });
-  // The event comes later than the missing PID. Without a listener it would end this program.
+  // A failed spawn is detected by the missing PID. Its later "error" event would crash this program if unhandled.
   child.on("error", () => {});
   if (child.pid === undefined)
     throw new Error(

@@ -1,7 +1,7 @@
 /**
- * In a container, the PID namespace is ours: the worker started every process in it
- * except the init and ourselves, even one that has another parent by now. When we are
- * killed, the init ends, and the kernel ends the whole namespace with it.
+ * Containment in a container, whose PID namespace the lease program has to itself. Every process except the init and
+ * this program belongs to the worker, even if it was reparented. If this program is killed, the init exits, and the
+ * kernel kills the entire namespace.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Containment } from "./containment";
@@ -16,19 +16,24 @@ import {
 } from "./containment-processes";
 import type { Log } from "./log";
 
-/** The kernel's own number for the first PID namespace: the host's. */
+/** The kernel's fixed identifier of the initial PID namespace, which is the host's. */
 const HOST_NAMESPACE = "pid:[4026531836]";
-/** Inits that end when the program that they started ends: Docker's, tini, Podman's, dumb-init. */
+/** Init programs that exit when their child exits: Docker's, tini, Podman's and dumb-init. */
 const SUPPORTED_INITS = ["docker-init", "tini", "tini-static", "catatonit", "dumb-init"];
-/** Between two looks, in milliseconds: a killed process is gone within a few, and a look costs less than one. */
+/**
+ * Interval between scans for surviving processes. A killed process dies within a few ms, and a scan takes under 1 ms.
+ */
 const POLL_INTERVAL_MS = 2;
-/** When dying takes longer than this, log which processes we wait for: they are stuck in the kernel, or the machine is. */
+/**
+ * Time after a kill at which surviving processes are logged. They are then stuck in the kernel, or the machine is
+ * stalled.
+ */
 const SLOW_KILL_WARNING_MS = 500;
 
 const CONTAINER_FIX_MESSAGE =
   "Nothing is started, since everything here would be killed with the worker. Run this program as the container's command, with an init (Nomad: init = true, Docker: --init) and a PID namespace of its own (no pid_mode).";
 
-/** Every process but the init and ourselves. */
+/** Returns all live processes except the init and this program. */
 const listOtherProcesses = () => listProcesses().filter((p) => p.pid !== 1 && p.pid !== process.pid && isAlive(p));
 
 function findContainerProblem(): string | undefined {
@@ -47,13 +52,13 @@ function findContainerProblem(): string | undefined {
 }
 
 export function containerContainment(log: Log): Containment {
-  /** looked at only once: later the worker is here */
+  /** The container is checked only once, because the worker's processes would fail a later check. */
   let cachedCheck: { problem: string | undefined } | undefined;
   let started: SpawnedProcess | undefined;
 
   const problem = () => (cachedCheck ??= { problem: findContainerProblem() }).problem;
 
-  /** Ends us, and with us the init and every process: the kernel needs no permission. */
+  /** Exits this program, and with it the init. The kernel then kills every process, regardless of its user. */
   const terminateContainer = (unkillable: string) => {
     log(
       "error",
@@ -61,7 +66,7 @@ export function containerContainment(log: Log): Containment {
       `${unkillable} belongs to another user and cannot be killed: exiting, so that the kernel terminates the container`,
     );
     process.kill(process.pid, "SIGKILL");
-    // Not even SIGKILL reaches a PID 1 from within.
+    // A PID 1 is immune to a SIGKILL from inside its own namespace.
     process.exit(137);
   };
 
@@ -77,15 +82,15 @@ export function containerContainment(log: Log): Containment {
       started?.child.kill(name);
     },
     async killAll() {
-      // Not only for speed: before a start, it was not checked whose namespace this is.
+      // Required for safety: before a start, the namespace has not been verified as exclusively ours.
       if (!started) return;
       const began = performance.now();
       for (let warned = false; ; await sleep(POLL_INTERVAL_MS)) {
-        // One call for all: the kernel allows no fork in between, so no process escapes.
+        // PID -1 signals all processes in one system call, so none can escape by forking.
         try {
           process.kill(-1, "SIGKILL");
         } catch {
-          // No process is left; the next lines find that out.
+          // No process is left to signal, which the scan below confirms.
         }
         const left = listOtherProcesses();
         if (left.length === 0) return;
@@ -104,6 +109,7 @@ export function containerContainment(log: Log): Containment {
   };
 }
 
+/** Sends SIGKILL to a process, and returns false only if permission is denied. */
 function tryKill(pid: number) {
   try {
     process.kill(pid, "SIGKILL");

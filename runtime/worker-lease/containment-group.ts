@@ -1,9 +1,10 @@
 /**
- * For macOS, which has neither PID namespaces nor death signals. The command leads a process group, and a watchdog in
- * that group reads a pipe from us. When the pipe closes, even because we were killed, the watchdog kills the group.
+ * Containment for macOS, which has neither PID namespaces nor parent-death signals. The worker leads a process group,
+ * in which a watchdog reads a pipe from this program. When the pipe closes, even because this program was killed, the
+ * watchdog kills the group.
  *
- * A process that left the group is found by a variable that it inherited. That is weaker than a namespace: one that
- * also dropped its environment is not found, and none is looked for after we were killed.
+ * A process that left the group is found by an inherited environment variable. This is weaker than a namespace: such a
+ * process escapes if it also clears its environment, or if this program is killed.
  */
 import { execFile, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -13,16 +14,19 @@ import type { Containment } from "./containment";
 import { findSystemTool, spawnDetached, resolveCommand, type SpawnedProcess } from "./containment-child";
 import { describeError, type Log } from "./log";
 
-/** Its value differs with each start. */
+/** Environment variable that marks the worker's processes. Its value is unique to each start. */
 const RUN_MARKER_VARIABLE = "WORKER_LEASE_RUN";
-/** The watchdog is no child of the command, and outlasts a signal to the whole group. A shell of its own, so that ps does not show it as a second worker. */
+/**
+ * Starts the watchdog, then executes the worker. The watchdog is not a child of the worker, and ignores termination
+ * signals to the group. It runs in a new shell, so that ps does not show it as a second worker.
+ */
 const WATCHDOG_SCRIPT = `exec 8<&0; ( (trap '' HUP INT TERM USR1 USR2; exec /bin/sh -c 'read -r _; kill -KILL 0' <&8) >/dev/null 2>&1 3>&- & ); exec "$@" </dev/null 8<&-`;
-/** ps takes some 50 ms on a laptop. */
+/** Interval between scans for surviving processes. ps itself takes about 50 ms on a laptop. */
 const POLL_INTERVAL_MS = 20;
-/** When dying takes longer than this, log what we wait for. */
+/** Time after a kill at which surviving processes are logged. */
 const SLOW_KILL_WARNING_MS = 500;
 const PS_OPTIONS = { encoding: "latin1" as const, timeout: 10_000, maxBuffer: 256 * 2 ** 20 };
-/** Every process, with its environment after its arguments. */
+/** Makes ps list every process, with its environment after its arguments. */
 const PS_ARGUMENTS = [
   "-A",
   "-ww",
@@ -38,10 +42,10 @@ const PS_ARGUMENTS = [
 ];
 
 /**
- * @param listing of ps
- * @param mark NAME=value
- * @returns PIDs
- * @throws Error when the listing lacks this process: then it proves nothing
+ * Returns the PIDs of the live processes that are in the process group or have the marker variable.
+ * @param listing output of ps
+ * @param mark the marker as NAME=value
+ * @throws Error if the listing lacks this process, and is therefore unreliable
  */
 export function parseLiveWorkerPids(listing: string, group: number, mark: string): number[] {
   const rows = listing.split("\n").map((line) => line.trim().split(/\s+/));
@@ -53,21 +57,21 @@ export function parseLiveWorkerPids(listing: string, group: number, mark: string
     .map(([pid]) => Number(pid));
 }
 
-/** @param pid negative for a group */
+/** @param pid a negative value selects a process group */
 function killIgnoringErrors(pid: number) {
   try {
     process.kill(pid, "SIGKILL");
   } catch {
-    // It has ended. A process that must be dead is looked at again.
+    // The process has already exited. The next scan finds any process that is still alive.
   }
 }
 
 export function groupContainment(log: Log): Containment {
   const ps = findSystemTool("ps") ?? "ps";
-  /** until everything of it was seen dead */
+  /** The current worker. Cleared once all of its processes are confirmed dead. */
   let run: (SpawnedProcess & { mark: string }) | undefined;
 
-  /** @returns what may still be alive */
+  /** Kills the worker's processes that ps lists. Returns their PIDs or the ps error, or undefined if none is left. */
   async function killMembers({ pid, mark }: NonNullable<typeof run>): Promise<string | undefined> {
     try {
       const left = parseLiveWorkerPids((await promisify(execFile)(ps, PS_ARGUMENTS, PS_OPTIONS)).stdout, pid, mark);
@@ -107,7 +111,7 @@ export function groupContainment(log: Log): Containment {
     async killAll() {
       const dying = run;
       if (!dying) return;
-      // Before ps is asked: the deadline does not wait for it.
+      // Kill the group before running ps, which is too slow for the deadline.
       killIgnoringErrors(-dying.pid);
       const began = performance.now();
       for (let warned = false, left; (left = await killMembers(dying)) !== undefined; await sleep(POLL_INTERVAL_MS)) {

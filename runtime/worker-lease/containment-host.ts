@@ -1,15 +1,15 @@
 /**
- * On a Linux host, each start gets a PID namespace of its own. When its first process
- * ends, the kernel kills all others in it, detached or not. The first process ends
- * when we do, even when we are killed:
+ * Containment on a Linux host: each start of the worker gets a new PID namespace. When the namespace's PID 1 exits, the
+ * kernel kills all other processes in it, even detached ones. PID 1 dies with this program, even if this program is
+ * killed:
  *
- *   we <- unshare <- sh, the namespace's PID 1 <- the command
+ * lease program <- unshare <- sh (PID 1 of the namespace) <- worker
  *
- * An arrow is "gets SIGKILL when that one ends" (PR_SET_PDEATHSIG), and the last
- * one is the namespace. The sh waits at a gate until both death signals are set.
- * If we end before that, it reads the end of its input and starts nothing. The sh
- * stays for two reasons: a command that is PID 1 ignores every signal that it does
- * not handle, and a program that changes its user loses its death signal.
+ * An arrow means "gets SIGKILL when its parent exits". The first two are parent-death signals (PR_SET_PDEATHSIG), and
+ * the last is the namespace. The shell is a start gate: it waits for a line on stdin, which is sent once both signals
+ * are set. If this program exits earlier, the shell reads EOF and starts nothing. The shell remains PID 1 for two
+ * reasons: a PID 1 ignores every signal that it does not handle, and a process that changes its user loses its
+ * parent-death signal.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Containment } from "./containment";
@@ -27,17 +27,23 @@ import {
 } from "./containment-processes";
 import type { Log } from "./log";
 
-/** In milliseconds: a look at all of a host's processes takes one or two. */
+/** Interval between scans of the host's processes. A scan takes 1 to 2 ms. */
 const POLL_INTERVAL_MS = 5;
-/** When dying takes longer than this, log which processes we wait for. */
+/** Time after a kill at which surviving processes are logged. */
 const SLOW_KILL_WARNING_MS = 500;
-/** What the gate ends with when it was never opened. */
+/** Exit code of the gate shell if it was never allowed to start the worker. */
 const EXIT_GATE_NOT_OPENED = 125;
 const GATE_OPEN_WORD = "go";
-/** Two tools and a shell start in some 20 ms. After this many, the machine is too slow or /proc hides them, and no worker is started. */
+/**
+ * Time limit for the namespace's shell to appear, which normally takes about 20 ms. After it, the machine is too slow
+ * or /proc hides the shell, and no worker is started.
+ */
 const NAMESPACE_TIMEOUT_MS = 10_000;
 const SHELL = "/bin/sh";
-/** The shell's own messages ("Killed") are dropped; the command keeps the error output. While the shell waits, it reaps orphaned processes. */
+/**
+ * The namespace's PID 1: waits for the go-ahead on stdin, then runs the worker and reaps orphans. The shell's own
+ * messages ("Killed") are discarded, while the worker keeps stderr.
+ */
 const GATE_SCRIPT = `read -r word && [ "$word" = ${GATE_OPEN_WORD} ] || exit ${EXIT_GATE_NOT_OPENED}; { "$@" </dev/null 2>&9 9>&-; } 9>&2 2>/dev/null; exit $?`;
 
 export function hostContainment(log: Log): Containment {
@@ -70,21 +76,20 @@ function probeHost() {
   return procProblem ? { problem: procProblem } : findUnshareCommand();
 }
 
-/** One start, from the gate to the death of every process in the namespace. */
+/** One run of the worker in its own PID namespace, from the start until every process in the namespace is dead. */
 class NamespacedWorker {
   private readonly log: Log;
   /** The unshare process, which is outside the namespace. */
   private readonly unshare: SpawnedProcess;
   readonly exited: Promise<{ code: number }>;
-  /** Whether unshare has ended. */
   private unshareExited = false;
-  /** Whether every process in the namespace was seen dead. */
+  /** Whether every process in the namespace is confirmed dead. */
   dead = false;
-  /** the namespace's first, once the gate is open */
+  /** The namespace's PID 1. Set when the gate opens. */
   #init: ProcessInfo | undefined;
   #namespace: string | undefined;
   #command: ProcessInfo | undefined;
-  /** that came before the command was there */
+  /** Signals that arrived before the worker's process existed. */
   #pendingSignals: NodeJS.Signals[] = [];
   #killed = false;
 
@@ -96,7 +101,7 @@ class NamespacedWorker {
   ) {
     this.log = log;
     this.unshare = spawnDetached(command, env, "pipe", options);
-    // It may end before it reads.
+    // Ignore write errors: the shell may exit before it reads stdin.
     this.unshare.child.stdin?.on("error", () => {});
     this.exited = this.unshare.exited.then((end) => {
       this.unshareExited = true;
@@ -121,7 +126,9 @@ class NamespacedWorker {
     return this.#command?.pid ?? this.unshare.pid;
   }
 
-  /** Opens the gate once both death signals are set: unshare and the shell were executed after that. */
+  /**
+   * Lets the shell start the worker once the shell runs as PID 1, which proves that both parent-death signals are set.
+   */
   async #openGate() {
     const init = await this.#waitForProcess(
       (p) => p.parent === this.unshare.pid && p.name === "sh" && readInnermostPid(p.pid) === 1,
@@ -140,12 +147,12 @@ class NamespacedWorker {
     this.#init = init;
     this.#namespace = namespace;
     this.unshare.child.stdin?.end(`${GATE_OPEN_WORD}\n`);
-    // The second process there is the command: the shell starts nothing else.
+    // PID 2 of the namespace is the worker, because the shell starts nothing else.
     this.#command = await this.#waitForProcess((p) => p.parent === init.pid && readInnermostPid(p.pid) === 2);
     for (const name of this.#pendingSignals.splice(0)) this.signal(name);
   }
 
-  /** Waits for a process, as long as there is something to wait for. */
+  /** Polls for a matching process. Returns undefined on timeout, after a kill, or once unshare has exited. */
   async #waitForProcess(
     matches: (p: ProcessInfo) => boolean,
     withinMs: number = Infinity,
@@ -181,7 +188,7 @@ class NamespacedWorker {
         this.dead = true;
         return;
       }
-      // In case its death signal did not come. Its start time identifies the process, so no other is hit.
+      // Kill PID 1 directly, in case its parent-death signal failed. The start-time check guards against PID reuse.
       if (this.#init) signalIfAlive(this.#init, "SIGKILL");
       if (!warned && performance.now() - began > SLOW_KILL_WARNING_MS) {
         warned = true;
@@ -194,7 +201,7 @@ class NamespacedWorker {
     }
   }
 
-  /** The living processes of the namespace. While the gate is shut there is only the shell, which starts nothing. */
+  /** Returns the namespace's live processes, or none before the gate opens, when only the idle shell exists. */
   #listSurvivors() {
     return this.#namespace === undefined
       ? []
@@ -202,12 +209,12 @@ class NamespacedWorker {
   }
 }
 
-/** Signals a process, unless it has ended and its PID belongs to another. */
+/** Signals a process, unless it has exited and its PID may have been reused. */
 function signalIfAlive(target: ProcessInfo, name: NodeJS.Signals) {
   if (!isStillAlive(target)) return;
   try {
     process.kill(target.pid, name);
   } catch {
-    // It ended in between. A process that must be dead is looked at again.
+    // The process has just exited. After a kill, the next scan finds any process that is still alive.
   }
 }

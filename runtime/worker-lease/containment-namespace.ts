@@ -1,16 +1,19 @@
-/** How this host gives a process a PID namespace of its own: tried, since kernels, distributions and containers all have a say. */
+/**
+ * Finds a command that creates a PID namespace on this host. Candidates are tried, because support depends on the
+ * kernel, the distribution and any enclosing container.
+ */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { findSystemTool } from "./containment-child";
 
-/** Where unshare and setpriv come from, and since when they can do what is asked of them. */
+/** The package that provides unshare and setpriv, and its first version with the required options. */
 const UTIL_LINUX_REQUIREMENT = "util-linux 2.35 or newer (Debian 11, Ubuntu 22.04): apt-get install util-linux";
-/** An answer that no failure of unshare gives. */
+/** Exit code of a successful probe. No failure of unshare returns this code. */
 const PROBE_SUCCESS_CODE = 7;
-/** Each tool starts in milliseconds; ten seconds is a machine that does not answer. */
+/** Time limit for one probe. The tools start in milliseconds, so a timeout means that the machine is unresponsive. */
 const PROBE_TIMEOUT_MS = 10_000;
 
-/** Settings of the kernel that forbid user namespaces, with the value that does. */
+/** Kernel parameters that can forbid namespaces, each with its forbidding value and a value that allows them. */
 const NAMESPACE_SYSCTLS = [
   { name: "kernel.apparmor_restrict_unprivileged_userns", forbids: "1", allow: "0", of: "Ubuntu 23.10 and newer" },
   { name: "kernel.unprivileged_userns_clone", forbids: "0", allow: "1", of: "Debian and hardened kernels" },
@@ -18,7 +21,7 @@ const NAMESPACE_SYSCTLS = [
   { name: "user.max_pid_namespaces", forbids: "0", allow: "15000", of: "every Linux" },
 ];
 
-/** @returns undefined where the kernel has no such setting */
+/** Returns a kernel parameter's value, or undefined if the kernel does not have the parameter. */
 function readSysctl(name: string): string | undefined {
   try {
     return readFileSync(`/proc/sys/${name.replaceAll(".", "/")}`, "utf8").trim();
@@ -27,7 +30,7 @@ function readSysctl(name: string): string | undefined {
   }
 }
 
-/** What belongs before a command, or why there is nothing that works. */
+/** Returns a command prefix that runs a program in a new PID namespace or, if none works, the problem and its fixes. */
 export function findUnshareCommand({
   root = process.geteuid?.() === 0,
   tool = findSystemTool,
@@ -42,9 +45,9 @@ export function findUnshareCommand({
     return {
       problem: `${[setpriv ? "" : "setpriv", unshare ? "" : "unshare"].filter(Boolean).join(" and ")} not found. Without them the worker could outlive this program. Install ${UTIL_LINUX_REQUIREMENT}`,
     };
-  // Root needs no user namespace, in which no other user can be had; a container's root may need one all the same.
+  // Root first tries without a user namespace, which would prevent switching users. In a container, root may need one.
   const users = [...(root ? [[]] : []), ["--user", "--map-current-user"]];
-  // With a /proc of its own the command's own PID is right there too; in a container that is often forbidden, and not needed.
+  // A private /proc matches the worker's own PIDs. It is optional, because containers often forbid mounting it.
   const mounts = [["--mount-proc", "--propagation", "slave"], []];
   let lastError = "";
   for (const user of users) {

@@ -1,21 +1,21 @@
-/** Processes as /proc tells them: who is alive, whose child it is, and in which PID namespace. */
+/** Reads the state, parent and PID namespace of processes from /proc. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
 export interface ProcessInfo {
   pid: number;
   name: string;
-  /** one letter, as in /proc/<pid>/stat */
+  /** One-letter process state, as in /proc/<pid>/stat. */
   state: string;
   parent: number;
-  /** that are alive */
+  /** Number of live threads. */
   threads: number;
-  /** in clock ticks since the boot; with the PID it names a process for good */
+  /** Start time in clock ticks since boot. Together with the PID, it identifies a process uniquely. */
   startedAt: string;
 }
 
-/** One process, from its /proc/<pid>/stat. */
+/** Parses the contents of /proc/<pid>/stat. */
 export function parseStat(stat: string): ProcessInfo {
-  // A name may hold spaces and brackets: it ends at the last bracket.
+  // A process name may contain spaces and parentheses, so it ends at the last closing parenthesis.
   const open = stat.indexOf("(");
   const close = stat.lastIndexOf(")");
   const fields = stat.slice(close + 2).split(" ");
@@ -29,7 +29,7 @@ export function parseStat(stat: string): ProcessInfo {
   };
 }
 
-/** @returns undefined when there is none */
+/** Returns the process with this PID, or undefined if there is none. */
 export function readProcess(pid: number): ProcessInfo | undefined {
   try {
     return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
@@ -38,23 +38,23 @@ export function readProcess(pid: number): ProcessInfo | undefined {
   }
 }
 
-/** Every process that this one can see, dead ones that nobody has reaped too. */
+/** Returns every visible process, including zombies. */
 export function listProcesses(): ProcessInfo[] {
   return readdirSync("/proc").flatMap((name) => (/^\d+$/.test(name) ? (readProcess(Number(name)) ?? []) : []));
 }
 
-/** A zombie does nothing any more, unless it is only its first thread that has ended. */
+/** Returns whether a process can still run code. A zombie cannot, unless only its main thread has exited. */
 export function isAlive({ state, threads }: ProcessInfo) {
   return (state !== "Z" && state !== "X") || threads > 1;
 }
 
-/** Whether it is still the process that it was: a PID is given to another one in time. */
+/** Returns whether the same process is still alive. Compares start times, because PIDs are reused. */
 export function isStillAlive({ pid, startedAt }: ProcessInfo) {
   const now = readProcess(pid);
   return now !== undefined && now.startedAt === startedAt && isAlive(now);
 }
 
-/** Its PID in the innermost namespace that it is in. */
+/** Returns the PID that a process has in its innermost PID namespace. */
 export function readInnermostPid(pid: number): number | undefined {
   try {
     const line = /^NSpid:\s+(.*)$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
@@ -64,10 +64,7 @@ export function readInnermostPid(pid: number): number | undefined {
   }
 }
 
-/**
- * Names the PID namespace of a process.
- * @returns undefined when it is gone, or another user's
- */
+/** Returns the identifier of a process's PID namespace, or undefined if the process has exited or is another user's. */
 export function readPidNamespace(pid: number | "self"): string | undefined {
   try {
     return readlinkSync(`/proc/${pid}/ns/pid`);
@@ -76,7 +73,7 @@ export function readPidNamespace(pid: number | "self"): string | undefined {
   }
 }
 
-/** Why /proc cannot be relied on here; undefined when it can. */
+/** Returns why /proc cannot be used to track processes here, or undefined if it can. */
 export function findProcfsProblem(): string | undefined {
   if (process.platform !== "linux")
     return `this is ${process.platform}, and only Linux has PID namespaces. Fix: set containment to "process-group" (docs/guides/legacy-lease.md)`;
@@ -91,7 +88,7 @@ export function findProcfsProblem(): string | undefined {
     : `/proc shows the processes of another PID namespace (${self} where we are ${process.pid}). Mount ours: mount -t proc proc /proc`;
 }
 
-/** "7 node, 9 sleep" */
+/** Formats the first five processes for a message, such as "7 node, 9 sleep", and counts the rest. */
 export function formatProcesses(list: readonly ProcessInfo[]) {
   const first = list.slice(0, 5).map(({ pid, name }) => `${pid} ${name}`);
   return first.join(", ") + (list.length > first.length ? ` and ${list.length - first.length} more` : "");

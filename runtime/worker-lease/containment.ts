@@ -1,7 +1,6 @@
 /**
- * Keeps everything that the worker starts within reach, so "dead" can be
- * said with certainty: of the worker, and of what it started, detached, orphaned
- * or forking without end.
+ * Containment tracks every process that the worker starts, so that all of them can be killed and confirmed dead, even
+ * if they are detached, orphaned or forking continuously.
  */
 import type { Duplex } from "node:stream";
 import { containerContainment } from "./containment-container";
@@ -10,30 +9,34 @@ import { hostContainment } from "./containment-host";
 import type { Log } from "./log";
 
 export interface StartedWorker {
-  /** of the command as the host sees it; of what starts it, for the first moments */
+  /** The worker's PID as the lease program sees it. Right after the start, it may be the launcher's PID. */
   pid: number;
-  /** 128 + n when signal n ended it */
+  /** Resolves with the worker's exit code, which is 128 + n if signal n ended it. */
   exited: Promise<{ code: number }>;
-  /** the other end of the worker's descriptor 3, when it was asked for */
+  /** Our end of the worker's file descriptor 3, if it was requested. */
   channel?: Duplex;
 }
 
 export interface Containment {
-  /** why it cannot work here, and how to fix it */
+  /** Returns why this containment cannot work here and how to fix that, or undefined if it works. */
   problem: () => string | undefined;
-  /** throws when the command cannot be started, or there is a problem */
+  /** Starts the worker. Throws if the command cannot be started, or if `problem` reports a problem. */
   start: (
     command: readonly string[],
     env: Readonly<Record<string, string | undefined>>,
     options?: { readonly channel?: boolean },
   ) => StartedWorker;
-  /** to the command itself; nothing when it has ended */
+  /** Signals only the worker's main process. Does nothing if that process has exited. */
   signal: (name: NodeJS.Signals) => void;
-  /** ends once the system shows that nothing that was started is alive; zombies are dead */
+  /** Kills all of the worker's processes, and resolves once the OS shows none alive. Zombies count as dead. */
   killAll: () => Promise<void>;
 }
 
-/** @param kind "container": the PID namespace is ours alone; "host": each start gets one of its own; "process-group": for macOS, which has none */
+/**
+ * Creates the containment of the given kind.
+ * @param kind "container" uses the container's PID namespace, "host" creates a PID namespace for each start, and
+ * "process-group" is for macOS, which has no namespaces
+ */
 export function createContainment(kind: "container" | "host" | "process-group", { log }: { log: Log }): Containment {
   return { container: containerContainment, host: hostContainment, "process-group": groupContainment }[kind](log);
 }

@@ -1,8 +1,9 @@
 /**
- * The stores that the worker writes to, by its environment. The app never recovers from a first failure of its Postgres, and
- * starts no ingest while a run of the former worker counts as running (30 minutes). So the lease is taken only once both
- * stores answer, and its new holder ends those runs. A holder that gives the lease back ends its own worker's runs: the next
- * worker may be legacy's, which knows of no lease.
+ * Coordinates the lease with the worker's data stores, Postgres and Convex, which its environment names. The app never
+ * recovers if its first Postgres connection fails, and it starts no ingestion while a run of the previous worker counts
+ * as running (30 minutes). So the lease is acquired only once both stores respond, and the new holder closes those
+ * runs. A holder also closes its own worker's runs before a release, because the next worker may be a legacy worker
+ * without a lease program.
  */
 import { connect } from "node:net";
 import type { Outcome, LeaseClient } from "./consul";
@@ -27,21 +28,23 @@ interface IngestionRun {
 }
 
 const STORE_TIMEOUT_MS = 1_000;
-/** Values that the app reads as off. */
+/** Values that the app interprets as false in an environment flag. */
 const DISABLED_VALUES = ["", "0", "false", "no", "off"];
-/** Postgres, protocol 3.0: a connection begins with its length, the version and who it is. */
+/** Fields that follow the length in a Postgres startup message: protocol version 3.0, and the user name. */
 const [POSTGRES_PROTOCOL_VERSION, STARTUP_PARAMETERS] = [3 << 16, "user\0gvfx\0\0"];
-/** Postgres, cannot_connect_now: it is starting, recovering or stopping. */
+/** Error field of SQLSTATE 57P03, which means that Postgres is starting, recovering or shutting down. */
 const CANNOT_CONNECT_NOW = "C57P03\0";
-/** The most that the app lists at once. */
+/** The app's maximum page size for listing ingestion runs. */
 const RUNS_PAGE_SIZE = 250;
-/** A run that starts further ahead is not the new worker's: its own worker's clock was wrong. */
+/**
+ * A run that starts further in the future than this is not the new worker's, but that of a worker with a wrong clock.
+ */
 const MAX_CLOCK_SKEW_MS = 300_000;
-/** Not "failed", after which the app asks the exchange for nothing for five minutes. */
+/** Status given to closed runs. With "failed", the app would send no requests to the exchange for five minutes. */
 const CLOSED_RUN_STATUS = "abandoned";
 const CLOSED_RUN_SUMMARY = "ended by the worker's lease: its worker is gone";
 
-/** @returns the same, for a worker with these stores */
+/** Wraps a lease client so that it waits for the data stores before acquiring, and closes abandoned ingestion runs. */
 export function withDataStoreChecks(
   lease: LeaseClient,
   { owner, environment, log }: { owner: string; environment: Readonly<Record<string, string | undefined>>; log: Log },
@@ -56,7 +59,7 @@ export function withDataStoreChecks(
     (await Promise.all([postgres && findPostgresProblem(postgres), convex && findConvexProblem(convex)]))
       .filter(Boolean)
       .join("; ");
-  /** Never rejects: runs that another worker left must not hold up this one. */
+  /** Closes abandoned ingestion runs. Never rejects, because leftover runs must not delay this worker. */
   const closeRuns = (whose: string) =>
     closeAbandonedRuns(convex, Date.now()).then(
       (ended) => {
@@ -69,11 +72,11 @@ export function withDataStoreChecks(
           `ingestion runs of ${whose} could not be closed: ${describeError(error)}. They may block ingestion for 30 minutes. Fix: gvfx data close-runs --on nomad`,
         ),
     );
-  /** Whether runs may be our worker's. A lease that was refused is given back, too, while another holder's worker runs. */
+  /** Whether open runs may be our worker's. A release also follows a refused acquisition, while another worker runs. */
   let heldLease = false;
   return {
     async perform(effect) {
-      // Our worker is dead by now, and no other can run yet.
+      // Our worker is already dead, and no other worker can start before the release.
       if (effect.type === "release" && heldLease) {
         heldLease = false;
         await Promise.race([closeRuns("this worker"), new Promise((resolve) => setTimeout(resolve, STORE_TIMEOUT_MS))]);
@@ -102,7 +105,7 @@ async function findConvexProblem(url: string) {
   }
 }
 
-/** As pg_isready does: any answer counts, except that Postgres is not ready. */
+/** Probes Postgres as pg_isready does: any response except "not ready" is healthy. Returns the problem, if any. */
 function findPostgresProblem(url: string): Promise<string | undefined> {
   const { hostname, port } = new URL(url);
   return new Promise((resolve) => {
@@ -128,8 +131,8 @@ function findPostgresProblem(url: string): Promise<string | undefined> {
 }
 
 /**
- * Ends the scheduled runs that began before `now`, or far in the future: their worker is dead.
- * @returns how many
+ * Closes the scheduled ingestion runs of dead workers: those that started before `now`, or far in the future. Returns
+ * the number of closed runs.
  */
 async function closeAbandonedRuns(convex: string, now: number): Promise<number> {
   const callConvex = async <Value>(kind: "query" | "mutation", path: string, args: object) => {

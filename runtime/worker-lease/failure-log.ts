@@ -1,7 +1,10 @@
-/** Trouble that lasts is told when it begins, changes or ends, and in between now and then: not once a second through an outage. */
+/**
+ * Rate-limits the logging of ongoing failures. A failure is logged when it begins, changes or ends, and periodically in
+ * between, instead of once per second during an outage.
+ */
 import type { Log, LogLevel } from "./log";
 
-/** An operator who looks in the middle of an outage finds it in the last lines. */
+/** Interval at which an ongoing failure is logged again, so that an operator finds it in the log's last lines. */
 const REPEAT_INTERVAL_MS = 30_000;
 
 export class FailureLog {

@@ -1,29 +1,32 @@
 /**
- * The fence's part in the worker's process. Bun loads it before the worker's own
- * code, which waits until the timer runs. A thread of its own reads the deadlines:
- * a renewal must reach the timer even while the worker is busy computing.
+ * The part of the fence (see fence.ts) that runs in the worker's process. Bun preloads it, and the worker's code starts
+ * only once the kill timer is set. A separate thread reads the deadlines, so that a renewal reaches the timer even
+ * while the worker's main thread is busy.
  */
 import { fstatSync, readSync, writeSync } from "node:fs";
 import { parentPort, Worker } from "node:worker_threads";
 import { ARMED_MESSAGE, FENCE_VARIABLE, bunPreloadOption } from "./fence";
 
-/** Names under which the C library is found: glibc's, which musl takes for its own as well; before glibc 2.34 timers were beside it. */
+/** glibc's library names; musl also accepts the first. Before glibc 2.34, the timer functions were in librt. */
 const [LIBC, LIBRT] = ["libc.so.6", "librt.so.1"];
-/** Linux, <time.h>: counts suspends, and nobody can set it. */
+/** From Linux's <time.h>: a clock that counts suspends and cannot be set. */
 const CLOCK_BOOTTIME = 7;
 const TIMER_ABSTIME = 1;
 const SIGKILL = 9;
-/** Linux, <poll.h>. */
+/** From Linux's <poll.h>. */
 const POLLIN = 1;
-/** Linux, <fcntl.h>: what the worker starts does not get the descriptor. */
+/** From Linux's <fcntl.h>. Close-on-exec keeps the worker's children from inheriting the descriptor. */
 const [F_SETFD, FD_CLOEXEC] = [2, 1];
-/** Between two looks for a new deadline, in milliseconds: a fraction of the second between two renewals. A thread that waited in the kernel instead would hold up the worker's end. */
+/**
+ * Interval between checks for a new deadline, a fraction of the 1 s between renewals. The thread polls, because a
+ * blocking read would delay the worker's exit.
+ */
 const POLL_INTERVAL_MS = 250;
-/** Until there is the first one, for which the worker waits. */
+/** Shorter polling interval until the first deadline arrives, because the worker's start waits for it. */
 const FIRST_POLL_INTERVAL_MS = 5;
-/** Bytes of struct sigevent and, in it, where the signal's number is; SIGEV_SIGNAL is 0. */
+/** Size of struct sigevent in bytes, and the offset of its signal number. SIGEV_SIGNAL is 0, so it need not be set. */
 const [SIGEVENT_SIZE, SIGEV_SIGNO] = [64, 8];
-/** Room for more deadlines than ever wait. */
+/** Large enough for more deadlines than are ever queued. */
 const READ_BUFFER_BYTES = 64 * 1024;
 
 type FfiDeclarations<Name extends string> = Record<Name, { args: string[]; returns: string }>;
@@ -37,19 +40,21 @@ interface BunFfi {
 }
 
 /**
- * In the worker's first thread: ends once the fence is armed.
- * @param descriptor value of the variable
+ * Starts the fence's thread from the worker's main thread, and resolves once the kill timer is set.
+ * @param program path of the lease program's bundle
+ * @param descriptor number of the deadline channel's file descriptor, from FENCE_VARIABLE
  */
 export async function armFence(program: string, descriptor: string) {
   const fd = Number(descriptor);
-  // Some versions of Bun give the variable to programs that the worker starts, too. They need no fence: the lease program kills them.
-  // A worker without the socket would be ended, since its fence never reports that it is armed.
+  // Some Bun versions pass the variable on to the worker's children, which need no fence: the lease program kills them.
+  // If the worker itself lacks the socket, it is killed, because its fence never reports that it is armed.
   if (!isSocket(fd)) return;
   delete process.env[FENCE_VARIABLE];
   const options = (process.env.BUN_OPTIONS ?? "").replace(bunPreloadOption(program), "").trim();
   if (options) process.env.BUN_OPTIONS = options;
   else delete process.env.BUN_OPTIONS;
-  // The thread's code is given here: the worker's own threads load this file, too, and must not read the deadlines.
+  // The thread's entry code is inline, because the worker's own threads also load this file and must not read
+  // deadlines.
   const thread = new Worker(`import(${JSON.stringify(program)}).then(({ watchDeadlines }) => watchDeadlines(${fd}))`, {
     eval: true,
   });
@@ -59,13 +64,15 @@ export async function armFence(program: string, descriptor: string) {
       .once("error", failed)
       .once("exit", () => failed(new Error("the lease program has closed the fence's channel")));
   });
-  // The worker ends when it has nothing left to do, as without a fence.
+  // The fence's thread must not keep an otherwise finished worker alive.
   thread.unref();
 }
 
-/** In the fence's thread: goes on for as long as the lease program lives. */
+/**
+ * Runs in the fence's thread: sets a kernel SIGKILL timer to each deadline from `fd`, until the lease program exits.
+ */
 export async function watchDeadlines(fd: number) {
-  // By a name that no bundler follows: only Bun has it.
+  // The module name is a variable so that bundlers do not try to resolve it. Only Bun has this module.
   const name = "bun:ffi";
   const { dlopen, ptr }: BunFfi = await import(name);
   const timers = {
@@ -84,7 +91,7 @@ export async function watchDeadlines(fd: number) {
   const timer = new BigUint64Array(1);
   if (timer_create(CLOCK_BOOTTIME, ptr(event), ptr(timer)) !== 0)
     throw new Error("the kernel cannot create a timer (timer_create): check the limit on pending signals, ulimit -i");
-  /** struct itimerspec: no interval, then seconds and nanoseconds. */
+  /** struct itimerspec: a zero interval, followed by the expiry's seconds and nanoseconds. */
   const timerSpec = new BigInt64Array(4);
   const setTimer = (ms: number) => {
     timerSpec[2] = BigInt(Math.floor(ms / 1000));
@@ -102,11 +109,11 @@ export async function watchDeadlines(fd: number) {
   let armed = false;
   const pollDeadlines = () => {
     const length = poll(ptr(pollFd), 1n, 0) > 0 ? readAvailable(fd, bytes) : undefined;
-    // The lease program is gone: the kernel ends the worker with it, and at the last deadline at the latest.
+    // EOF: the lease program has exited. The kernel kills the worker with it, or at the last deadline at the latest.
     if (length === 0) return;
     const lines = length === undefined ? [] : (rest + bytes.toString("latin1", 0, length)).split("\n");
     if (length !== undefined) rest = lines.pop() ?? "";
-    // Earlier lines are older deadlines.
+    // Only the last line matters, because it supersedes the earlier deadlines.
     const last = lines.at(-1);
     if (last !== undefined) {
       setTimer(Number(last));
@@ -140,14 +147,14 @@ function isSocket(fd: number) {
   }
 }
 
-/** @returns undefined when there is nothing yet */
+/** Reads from `fd`, and returns the byte count: 0 at EOF, or undefined if no data is available yet. */
 function readAvailable(fd: number, into: Buffer): number | undefined {
   try {
     return readSync(fd, into);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "EAGAIN" || code === "EINTR") return undefined;
-    // As if it were closed.
+    // Treat a reset connection as EOF.
     if (code === "ECONNRESET") return 0;
     throw error;
   }

@@ -1,31 +1,32 @@
 /**
- * The fence: a timer in the kernel that kills the worker at its deadline, even while
- * the lease program sleeps. A machine that was suspended past the lease wakes all
- * processes at once, and the worker may run before the lease program. The timer ran
- * out in the suspend and has left its SIGKILL with the worker, which runs no further
- * instruction of its own.
+ * The fence is a kernel timer that kills the worker at its deadline, even if the lease program is not running. When a
+ * machine resumes after its lease has expired, all processes wake at once, and the worker may run before the lease
+ * program. The timer expired during the suspend, so SIGKILL is already pending, and the worker executes no further
+ * instruction.
  *
- * A timer signals only its own process, so it lives in the worker's (fence-worker.mjs,
- * which Bun loads before the worker's own code). This side sends it the deadline of
- * each renewal.
+ * A timer can signal only its own process, so the worker's process creates it (fence-worker.ts, which Bun preloads).
+ * This module is the lease program's side, which sends the new deadline after each renewal.
  */
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { StartedWorker } from "./containment";
 import type { Log } from "./log";
 
-/** Descriptor on which the deadlines come; the first after the standard ones. */
+/** The worker's file descriptor for receiving deadlines: the first after stdin, stdout and stderr. */
 export const CHANNEL_FD = 3;
-/** Variable that makes this program the fence instead of the lease. */
+/** Environment variable that makes the bundle run as the fence instead of as the lease program. */
 export const FENCE_VARIABLE = "WORKER_LEASE_FENCE";
-/** What the worker's side answers once the timer runs. */
+/** Sent by the worker's process once its kill timer is set. */
 export const ARMED_MESSAGE = "armed";
-/** Bun and the fence are ready within 0.2 s. A slower machine or another runtime gets this many milliseconds; then the worker is ended. */
+/** Time limit for arming the fence, after which the worker is killed. Bun normally needs less than 0.2 s. */
 const ARMING_TIMEOUT_MS = 30_000;
-/** Twice the hundredth of a second in which /proc/uptime counts. The protocol relies on a timer that never fires early. */
+/**
+ * Added to each deadline: twice the 10 ms resolution of /proc/uptime. The protocol requires that the timer never fires
+ * early.
+ */
 const ROUNDING_MARGIN_MS = 20;
 
-/** @returns milliseconds since boot, suspends included: the kernel's CLOCK_BOOTTIME */
+/** Returns the milliseconds since boot, including suspends (the kernel's CLOCK_BOOTTIME). */
 const readUptimeMs = (): number => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;
 
 interface FenceOptions {
@@ -53,19 +54,19 @@ export class Fence {
     this.boot = boot;
   }
 
-  /** @returns why there can be none here, and how to fix it */
+  /** Returns why the fence cannot work here and how to fix that, or undefined if it works. */
   problem(): string | undefined {
     if (/\s/.test(this.program))
       return `the path of this program has a space (${this.program}), which BUN_OPTIONS cannot hold, so the worker would run without its fence. Move the program, or set fence to "none" and take the risk`;
     try {
       if (Number.isFinite(this.boot())) return undefined;
     } catch {
-      // Below.
+      // An unreadable uptime file is reported below.
     }
     return '/proc/uptime cannot be read, so no deadline could be set in the kernel. Mount /proc. macOS has no such timer: there, set fence to "none" (docs/guides/legacy-lease.md)';
   }
 
-  /** The worker's environment, with which Bun loads the fence before it. */
+  /** Returns the worker's environment, extended so that Bun preloads the fence. */
   environment(environment: Readonly<Record<string, string>>): Record<string, string> {
     return {
       ...environment,
@@ -75,8 +76,9 @@ export class Fence {
   }
 
   /**
-   * Called right after the start: the first deadline is there before the worker's code runs.
-   * @param deadline on the lease's clock
+   * Sends a newly started worker its first deadline, which arrives before the worker's code runs, and waits for the
+   * fence to be armed.
+   * @param deadline in milliseconds on the lease program's clock
    */
   guard(started: StartedWorker, deadline: number, onArmingTimeout: (why: string) => void) {
     const { channel } = started;
@@ -90,7 +92,7 @@ export class Fence {
       this.channel = undefined;
       this.state = "none";
     };
-    // A worker that has ended reads no more; `exited` reports its end.
+    // Writes fail once the worker has exited. Ignore that, because `exited` reports the exit.
     channel.on("error", () => undefined);
     channel.on("data", (message: Buffer) => {
       if (!isCurrentWorker() || !String(message).startsWith(ARMED_MESSAGE) || this.state === "armed") return;
@@ -110,9 +112,12 @@ export class Fence {
     this.renew(deadline);
   }
 
-  /** @param deadline on the lease's clock */
+  /**
+   * Sends the worker a new deadline, converted to milliseconds since boot.
+   * @param deadline in milliseconds on the lease program's clock
+   */
   renew(deadline: number) {
-    // In this order: a pause between the two readings makes the deadline earlier, never later.
+    // Read the boot clock first, so that a pause between the two readings makes the deadline earlier, never later.
     const boot = this.boot();
     this.channel?.write(`${Math.ceil(boot + deadline - this.now() + ROUNDING_MARGIN_MS)}\n`);
   }

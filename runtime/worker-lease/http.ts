@@ -1,8 +1,8 @@
-/** One HTTP request over node:http, which Bun and Node both have. */
+/** A minimal HTTP client on node:http, which both Bun and Node provide. */
 import * as http from "node:http";
 import * as https from "node:https";
 
-/** Consul's answers have some hundred bytes; metrics some hundred kilobytes. */
+/** Response size limit. Consul's responses are a few hundred bytes, and metrics a few hundred kilobytes. */
 const MAX_BODY_BYTES = 4 * 2 ** 20;
 
 export interface HttpResponse {
@@ -23,7 +23,7 @@ interface RequestOptions {
 }
 
 /**
- * @returns `answer` rejects when there is no whole answer; `abort` lets go of it
+ * Sends an HTTP request. `response` rejects unless a complete response arrives in time; `abort` cancels the request.
  */
 export function sendRequest(
   url: string,
@@ -71,7 +71,7 @@ export function sendRequest(
   return { response, abort: () => end(new Error("no longer needed")) };
 }
 
-/** @returns undefined when it is not JSON */
+/** Parses JSON without validating its shape. Returns undefined if the text is not JSON. */
 export function tryParseJson<T>(text: string): T | undefined {
   try {
     return JSON.parse(text);

@@ -1,10 +1,13 @@
-/** One JSON object a line, for an operator at night: what happened, why, and what to do. */
+/** Structured logging with one JSON object per line. Messages tell an operator what happened, why, and what to do. */
 
 export type LogLevel = "info" | "warning" | "error";
 
 export type Log = (level: LogLevel, event: string, message: string, fields?: Readonly<Record<string, unknown>>) => void;
 
-/** @param options `secrets`: replaced in every line; may grow */
+/**
+ * Returns a logger that passes each entry to `line` as JSON.
+ * @param options `secrets` are redacted from every line, including secrets that are added later
+ */
 export function createJsonLog(
   line: (line: string) => void,
   { secrets = new Set(), now = () => new Date() }: { secrets?: ReadonlySet<string>; now?: () => Date } = {},
@@ -16,7 +19,7 @@ export function createJsonLog(
   };
 }
 
-/** @returns code and message */
+/** Returns an error's code and message as one string. */
 export function describeError(error: unknown): string {
   const { code, message } = (error ?? {}) as { code?: string; message?: string };
   return [...new Set([code, message])].filter(Boolean).join(": ") || String(error);

@@ -1,4 +1,4 @@
-/** Drives the protocol: gives it events and the time, and performs the effects that it returns. */
+/** Drives the protocol's state machine: passes it timestamped events, and performs the effects that it returns. */
 import type { LeaseClient, Outcome } from "./consul";
 import type { Containment, StartedWorker } from "./containment";
 import type { Fence } from "./fence";
@@ -6,15 +6,21 @@ import { initialState, remainingMs, step, type State, type Effect, type Settings
 import { describeError, type Log } from "./log";
 import type { PublicAddressMonitor } from "./public-address";
 
-/** How often a deadline is looked at. One timer for it would be late after a suspend, in which timers stand still. */
+/**
+ * Interval between deadline checks. A single timer for the deadline would fire late, because timers stop during a
+ * suspend.
+ */
 const TICK_MS = 100;
-/** A loop that stands still for longer counts as unhealthy. */
+/** The loop is unhealthy if it has not ticked for this long, or if a kill takes this long. */
 const STALL_THRESHOLD_MS = 5_000;
-/** Longest wait for the worker's exit code after a kill. Everything is dead then, so it comes within milliseconds. */
+/** Longest wait for the worker's exit code after a kill. All processes are dead by then, so it takes milliseconds. */
 const EXIT_CODE_TIMEOUT_MS = 1_000;
-/** A kill takes milliseconds; what is stuck in the kernel for longer ends no sooner by waiting. */
+/**
+ * Longest wait for the kill after an internal error. A kill takes milliseconds, and waiting does not help a process
+ * that is stuck in the kernel.
+ */
 const FINAL_KILL_TIMEOUT_MS = 2_000;
-/** Exit code of an error of this program's own, as sysexits.h has it. */
+/** Exit code for an internal error (EX_SOFTWARE in sysexits.h). */
 export const EXIT_INTERNAL_ERROR = 70;
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -47,7 +53,7 @@ export class LeaseLoop {
   private tickedAt: number;
   private timer: NodeJS.Timeout | undefined;
   child: StartedWorker | undefined;
-  /** Also true when nothing was started. */
+  /** Whether the worker has exited. Also true before the first start. */
   private childEnded = true;
   private startFailed = false;
   /** Whether an internal error has stopped the loop. */
@@ -82,7 +88,7 @@ export class LeaseLoop {
     this.tickedAt = now();
   }
 
-  /** Ticks from now on. */
+  /** Dispatches a tick, and schedules the next one. */
   run() {
     this.dispatch({ type: "tick" });
     this.scheduleTick();
@@ -91,13 +97,14 @@ export class LeaseLoop {
   private scheduleTick() {
     clearTimeout(this.timer);
     if (this.broken || this.state.phase === "done") return;
-    // Without a lease only the next look is due: the longer wait saves nine wakings in ten. At most a second, since the health check takes a silent loop for a stalled one.
+    // Without a session, sleep until the next poll, which avoids nine of ten wake-ups. Sleep for at most a second, or
+    // the health check could consider the loop stalled.
     const waitMs =
       this.state.session === null ? Math.min(Math.max(this.state.dueAt - this.now(), TICK_MS), 1_000) : TICK_MS;
     this.timer = setTimeout(() => this.run(), waitMs);
   }
 
-  /** Passes on an event with the present time, and then a tick: effects that became due are performed at once. */
+  /** Passes an event to the protocol, followed by a tick, so that effects that became due are performed immediately. */
   dispatch(outcome: Outcome) {
     if (this.broken) return;
     this.queue.push(outcome);
@@ -130,7 +137,7 @@ export class LeaseLoop {
     for (const effect of effects) this.perform(effect);
   }
 
-  /** When everything must be killed, if no further renewal succeeds; on our clock. */
+  /** The time on this program's clock at which the worker must be killed, unless another renewal succeeds. */
   private get deadline() {
     return this.state.renewedAt + this.settings.timing.killAfterMs;
   }
@@ -211,7 +218,7 @@ export class LeaseLoop {
     try {
       this.containment.signal(name);
     } catch (error) {
-      // It has just ended, or has other rights by now; the kill that follows needs neither.
+      // The worker has just exited or has changed its user. Neither prevents the kill that follows.
       this.log("warning", "signal-failed", `${name} did not reach the worker: ${describeError(error)}`);
     }
   }
@@ -220,13 +227,13 @@ export class LeaseLoop {
     if (!this.childEnded) this.counts.kill += 1;
     const began = this.now();
     await this.containment.killAll();
-    // Waits for this worker's end, which must never be taken for the next one's.
+    // Wait for this worker's exit event, so that it is never attributed to the next worker.
     await Promise.race([this.child?.exited, sleep(EXIT_CODE_TIMEOUT_MS)]);
     this.child = undefined;
     this.log("info", "all-dead", "no worker process is left", { tookMs: Math.round(this.now() - began) });
   }
 
-  /** A signal to the worker that means nothing to the lease. */
+  /** Forwards a signal that does not affect the lease, such as SIGHUP, to the worker. */
   forwardSignal(name: NodeJS.Signals) {
     this.log(
       "info",
@@ -236,7 +243,7 @@ export class LeaseLoop {
     if (this.child) this.signal(name);
   }
 
-  /** After an internal error nothing may run unwatched: everything is killed, then this program ends. */
+  /** Handles an internal error: kills all worker processes, which must not run unsupervised, and exits. */
   async fail(error: unknown) {
     if (this.broken) return;
     this.broken = true;
@@ -249,7 +256,8 @@ export class LeaseLoop {
       { stack },
     );
     try {
-      // Our end ends them too: the container's init goes with us, and on a host each start dies with its parent.
+      // If the kill hangs, exiting still kills the worker: through the container's init, or a parent-death signal on a
+      // host.
       await Promise.race([this.containment.killAll(), sleep(FINAL_KILL_TIMEOUT_MS)]);
     } catch (failure) {
       this.log(

@@ -1,13 +1,17 @@
 /**
- * The worker's first process: runs the worker only while it holds the lease, and is
- * sure that it is dead before anybody else can. On Bun and on Node 20 and later.
+ * The lease program, which is the worker's parent process. It runs the worker only while it holds the lease, and
+ * ensures that the worker is dead before another holder can start one. Runs on Bun, and on Node 20 and later.
  *
- *   bun worker-lease.mjs SETTINGS.json -- COMMAND [ARGUMENT ...]
+ * Usage: bun worker-lease.mjs SETTINGS.json -- COMMAND [ARGUMENT ...]
  *
- * Exit codes: the worker's own when it ended by itself or was asked to (128 + n for
- * signal n), 0 stopped before it ran, 64 wrong settings or command line, 69 it cannot
- * work here (the log says why), 70 an error of its own, 75 the exchange does not know this
- * node's public address, 126 the worker cannot be started.
+ * Exit codes:
+ * - the worker's code, if it exited by itself or was stopped (128 + n for signal n)
+ * - 0: stopped while no worker was running
+ * - 64: invalid settings or command line
+ * - 69: the program cannot work on this machine (the log gives the reason)
+ * - 70: internal error
+ * - 75: this node's public address is not on the exchange's allowlist
+ * - 126: the worker cannot be started
  */
 import type { AddressInfo } from "node:net";
 import { hostname } from "node:os";
@@ -27,9 +31,9 @@ import { TokenFile } from "./token";
 import { FailureLog } from "./failure-log";
 import { VERSION } from "../version";
 
-/** As sysexits.h has it. */
+/** Exit code if the program cannot work on this machine (EX_UNAVAILABLE in sysexits.h). */
 const EXIT_UNAVAILABLE = 69;
-/** The last lines have so long when the log's reader is slow. */
+/** Longest wait at exit for a slow log reader to accept the remaining lines. */
 const LOG_FLUSH_TIMEOUT_MS = 500;
 
 const secrets = new Set<string>();
@@ -46,7 +50,7 @@ function flushAndExit(code: number) {
   end();
 }
 
-/** @param program path of this one file */
+/** @param program path of the lease program's bundle */
 async function main(program: string) {
   const { settings, command } = readSettings(process.argv.slice(2), process.env);
   const now = suspendAwareClock();
@@ -93,7 +97,7 @@ async function main(program: string) {
     exit: flushAndExit,
   });
 
-  // The runtime's own words would wait for a reader of standard error.
+  // Log runtime warnings ourselves, because the default handler would block if nothing reads stderr.
   process.removeAllListeners("warning").on("warning", (warning) => log("warning", "runtime", describeError(warning)));
   for (const error of ["uncaughtException", "unhandledRejection"])
     process.on(error, (reason) => void loop.fail(reason));
@@ -131,7 +135,10 @@ async function main(program: string) {
   loop.run();
 }
 
-/** @param program path of this one file */
+/**
+ * Starts the lease program. If startup fails, logs the errors and exits.
+ * @param program path of the lease program's bundle
+ */
 export async function runLeaseProgram(program: string) {
   try {
     await main(program);

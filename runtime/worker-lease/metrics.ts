@@ -1,4 +1,4 @@
-/** /metrics in Prometheus's text format 0.0.4: the lease's own, then the worker's. */
+/** Builds the /metrics response in Prometheus text format 0.0.4: the lease program's metrics, then the worker's. */
 import { sendRequest } from "./http";
 import { describeError } from "./log";
 import type { LeaseLoop } from "./loop";
@@ -16,18 +16,18 @@ const PHASES: readonly Phase[] = [
   "destroying",
   "done",
 ];
-/** Well within the 10 s that a scrape has by default; the worker answers from memory. */
+/** Well below Prometheus's default scrape timeout of 10 s. The worker serves its metrics from memory. */
 export const WORKER_METRICS_TIMEOUT_MS = 1_000;
 
 export interface MetricsSnapshot {
   phase: Phase;
   running: boolean;
   remainingMs: number | null;
-  /** since the last renewal that succeeded was sent */
+  /** Time since the last successful renewal was sent, or null without a lease. */
   sinceRenewalMs: number | null;
   counts: LeaseLoop["counts"];
   fenced: boolean;
-  /** null: nobody asks for it, or nobody told it */
+  /** Whether the public address is on the allowlist; null if the check is disabled or the address is unknown. */
   addressExpected: boolean | null;
   owner: string;
   node: string;
@@ -37,7 +37,10 @@ export interface MetricsSnapshot {
 const escapeLabelValue = (value: string) =>
   value.replace(/[\\"\n]/g, (found) => (found === "\n" ? "\\n" : `\\${found}`));
 
-/** @param childMetricsUp undefined: it was not asked */
+/**
+ * Formats the lease program's own metrics.
+ * @param childMetricsUp whether the worker's metrics could be read; undefined if they were not requested
+ */
 export function formatLeaseMetrics(
   {
     phase,

@@ -1,11 +1,10 @@
 /**
- * Writes lines to standard output and never waits for the reader. When the log's
- * reader hangs or is gone, the pipe is full. A plain write would then stop the
- * renewals and the killing, while the worker goes on.
+ * Writes log lines without ever blocking on the reader. If the reader hangs or exits, the pipe fills up. A blocking
+ * write would then stop renewals and deadline kills, while the worker keeps running.
  */
 import { constants, fstatSync, openSync, write, writeSync } from "node:fs";
 
-/** Beyond it, older lines are dropped and counted: some minutes of an outage's log. */
+/** Buffer limit, enough for a few minutes of logging during an outage. Beyond it, old lines are dropped and counted. */
 const MAX_PENDING_BYTES = 256 * 1024;
 const RETRY_MS = 50;
 
@@ -34,7 +33,7 @@ export class NonBlockingWriter {
     this.kind = descriptorKind(fd);
     if (this.kind === "pipe") {
       try {
-        // Opened anew: the flag belongs to the open file, which the worker shares.
+        // Reopen the pipe, because O_NONBLOCK applies to the open file description, which the worker shares.
         this.fd = openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
       } catch {
         this.kind = "socket";
@@ -42,17 +41,17 @@ export class NonBlockingWriter {
     }
   }
 
-  /** A thread waits for the reader, and Node's own exit would wait for that thread. */
+  /** Whether a background thread is waiting for the reader. Node's normal exit would wait for that thread. */
   get hasBlockedWrite() {
     return this.kind === "socket" && this.busy;
   }
 
-  /** @param line without its end */
+  /** @param line without the trailing newline */
   writeLine(line: string) {
     const bytes = Buffer.from(`${line}\n`);
     this.pending.push(bytes);
     this.bytes += bytes.length;
-    // The first one may be half written.
+    // Never drop the first pending line, which may be partly written.
     while (this.bytes > MAX_PENDING_BYTES && this.pending.length > 2) {
       const [dropped] = this.pending.splice(1, 1);
       this.bytes -= dropped.length;
@@ -77,7 +76,7 @@ export class NonBlockingWriter {
     }
   }
 
-  /** A socket cannot be opened anew: one write at a time waits in another thread. */
+  /** Writes from a background thread, one write at a time, because a socket cannot be reopened as non-blocking. */
   private writeInBackground() {
     this.busy = true;
     write(this.fd, this.pending[0], (error, size) => {
@@ -95,7 +94,7 @@ export class NonBlockingWriter {
     else this.pending[0] = this.pending[0].subarray(size);
   }
 
-  /** The reader is gone: the lease is worth more than its log. */
+  /** Drops all pending lines after a write error. Keeping the lease matters more than the log. */
   private discardPending() {
     this.dropped += this.pending.length;
     this.pending = [];

@@ -1,28 +1,27 @@
 /**
- * The lease protocol: a state machine without clock, network or processes. Events
- * come in with their time, and the effects to perform go out. So a model can run
- * thousands of schedules through the very code that production runs.
+ * The lease protocol, as a pure state machine without clock, network or processes. It takes timestamped events, and
+ * returns the effects to perform. The model tests can therefore run thousands of fault schedules through the production
+ * code.
  *
- * Why two workers never run at once: a child runs only while this session holds the
- * lock. Consul ends a session at twice its TTL after the last renewal reached it. If
- * the session ends earlier, Consul keeps the lock back for the lock-delay. Everything
- * that was started is dead `deadAfterMs` after the last renewal was *sent*, which is
- * earlier than both.
+ * Why two workers never run at once: a worker runs only while its session holds the lock. Consul expires a session at
+ * twice its TTL after the last renewal arrived. If the session is invalidated earlier, Consul withholds the lock for
+ * the lock-delay. All worker processes are dead `deadAfterMs` after the last renewal was *sent*, which is earlier than
+ * both.
  */
 
-/** Milliseconds, on a clock that counts suspends. */
+/** The protocol's durations, in milliseconds on a clock that counts suspends. */
 export interface Timing {
-  /** between two renewals, and between two looks at the lease in standby */
+  /** Interval between renewals, and between polls of the lease in standby. */
   renewEveryMs: number;
-  /** since the last renewal was sent, until the child is asked to end */
+  /** Time from sending the last successful renewal until the worker gets SIGTERM. */
   terminateAfterMs: number;
-  /** since the last renewal was sent, until everything is killed */
+  /** Time from sending the last successful renewal until all worker processes are killed. */
   killAfterMs: number;
-  /** for the child after an ordered stop, before everything is killed */
+  /** Time that the worker has to exit after a stop signal, before all of its processes are killed. */
   stopGraceMs: number;
 }
 
-/** `owner`: the value of the owner key under which this side may run */
+/** The protocol's settings. This program may run the worker only while the owner key's value equals `owner`. */
 export interface Settings {
   readonly owner: string;
   readonly timing: Timing;
@@ -32,29 +31,32 @@ export type Phase = "standby" | "acquiring" | "active" | "draining" | "killing" 
 
 export interface State {
   phase: Phase;
-  /** when the phase began */
+  /** Time at which the current phase began. */
   since: number;
-  /** id of the Consul session */
+  /** ID of the current Consul session. */
   session: string | null;
-  /** the session before, which holds the lock still if giving it back failed */
+  /** ID of the previous session, which still holds the lock if its release failed. */
   previousSession: string | null;
-  /** when the newest renewal that succeeded was sent */
+  /** Time at which the latest successful renewal was sent. */
   renewedAt: number;
-  /** when to look or renew next */
+  /** Time of the next poll or renewal. */
   dueAt: number;
-  /** ModifyIndex of the owner key when it was seen */
+  /** ModifyIndex of the owner key when the lease was seen to be free. */
   ownerIndex: number;
-  /** whether the child or a process that it started may be alive */
+  /** Whether the worker, or any process that it started, may be alive. */
   running: boolean;
-  /** whether the child was asked to end */
+  /** Whether the worker was sent a signal to stop. */
   signalled: boolean;
-  /** why it is not, or no longer, active */
+  /** Why the lease is not active, or no longer active. */
   reason: string | null;
-  /** set when the program is to end: with this code */
+  /** The code with which the program will exit, or null if it is to keep running. */
   exitCode: number | null;
 }
 
-/** `acquire-failed` and its like: no answer, or one that leaves open what happened; `why`: for people; `code`: with which the program ends, 0 unless given */
+/**
+ * An input to the state machine at time `at`. A request's `…-failed` event means that there was no response, or an
+ * inconclusive one. `why` is a reason for operators. The `code` of a `stop` is the program's exit code (default 0).
+ */
 export type Event = { at: number } & (
   | { type: "tick" }
   | { type: "observed"; owner: string | null; ownerIndex: number; holder: string | null }
@@ -72,7 +74,10 @@ export type Event = { at: number } & (
   | { type: "stop"; signal: string; code?: number; why?: string }
 );
 
-/** Each request is answered by exactly one event, a failure at the latest when its time is over; `kill` by `dead`, once nothing that was started is alive. */
+/**
+ * An action for the caller to perform. Each Consul request must result in exactly one event, which is a failure if it
+ * times out. `kill` must result in `dead` once no worker process is alive.
+ */
 export type Effect =
   | { type: "observe" }
   | { type: "create-session" }
@@ -85,10 +90,10 @@ export type Effect =
   | { type: "destroy"; session: string }
   | { type: "exit"; code: number };
 
-/** Exit code when the child cannot be started, as a shell's "not executable". */
+/** Exit code if the worker cannot be started. A shell uses the same code for "not executable". */
 export const EXIT_CANNOT_START = 126;
 
-/** Exit code of what SIGKILL ended. */
+/** Exit code of a process that was killed by SIGKILL. */
 const EXIT_SIGKILL = 137;
 
 export function initialState(at: number): State {
@@ -107,11 +112,12 @@ export function initialState(at: number): State {
   };
 }
 
-/** Milliseconds until everything must be killed, if no further renewal succeeds; null without a lease. */
+/** Returns the time until the worker must be killed unless another renewal succeeds, or null without a session. */
 export function remainingMs({ timing }: Settings, state: State, at: number) {
   return state.session === null ? null : Math.max(0, state.renewedAt + timing.killAfterMs - at);
 }
 
+/** Applies one event to the state `before`, and returns the next state and the effects to perform. */
 export function step(settings: Settings, before: State, event: Event): { state: State; effects: Effect[] } {
   const { timing } = settings;
   const { at } = event;
@@ -134,13 +140,13 @@ export function step(settings: Settings, before: State, event: Event): { state: 
     if (state.exitCode === null) enterPhase("standby", reason);
     else enterPhase("done", reason, { type: "exit", code: state.exitCode });
   };
-  /** Nothing runs. The lock is given back first: destroying the session that holds it would block it for the lock-delay. */
+  /** Releases the lock while no worker runs. Destroying the session first would block the lock for the lock-delay. */
   const release = (reason: string | null) => {
     if (state.session === null) standby(reason);
     else enterPhase("releasing", reason, { type: "release", session: state.session });
   };
   const kill = (reason: string) => enterPhase("killing", reason, { type: "kill" });
-  /** Asks the child to end, and goes on renewing while it does. */
+  /** Signals the worker to stop. Renewals continue while it shuts down. */
   const drain = (reason: string, signal: string) => {
     state.signalled = true;
     enterPhase("draining", reason, { type: "signal", signal });
@@ -148,7 +154,9 @@ export function step(settings: Settings, before: State, event: Event): { state: 
   const killedByFence = (code: number) => code === EXIT_SIGKILL && at - state.renewedAt >= timing.killAfterMs;
   const isOwnSession = "session" in event && event.session === state.session;
   const holding = state.phase === "active" || state.phase === "draining";
-  /** Renewals go on during a kill: while Consul answers, the next holder gets the lock only after the kill is done. */
+  /**
+   * Renewals continue during a kill, so that while Consul is reachable, the next holder gets the lock only afterwards.
+   */
   const renewing = holding || state.phase === "killing";
 
   switch (event.type) {
@@ -163,7 +171,8 @@ export function step(settings: Settings, before: State, event: Event): { state: 
     case "observed":
       if (state.phase !== "standby") break;
       if (event.holder !== null && event.holder === state.previousSession) {
-        // Nothing runs here. The next holder would wait for that session's end and for the lock-delay: half a minute without a worker.
+        // Retry the failed release. Otherwise the next holder waits for session expiry and the lock-delay: half a
+        // minute without a worker.
         state.session = state.previousSession;
         release("the previous session still held the lease");
       } else if (event.owner !== settings.owner)
@@ -197,7 +206,7 @@ export function step(settings: Settings, before: State, event: Event): { state: 
         enterPhase("active", null, { type: "start" });
       }
       break;
-    // Both end the session: after a refusal a lock-delay may have to pass, and a lost answer may have granted the lock.
+    // Both events end the session: a refusal may mean a lock-delay, and a lost response may have granted the lock.
     case "acquire-refused":
       if (state.phase === "acquiring" && isOwnSession)
         release(event.why ?? "the lease was refused: its owner has just changed, or its lock-delay has not expired");
@@ -213,7 +222,7 @@ export function step(settings: Settings, before: State, event: Event): { state: 
         drain(`the owner is ${event.owner ?? "not set"}`, "SIGTERM");
       break;
     case "renew-lost":
-      // The child gets no time to end: if a client deleted the key, the next holder waits for no lock-delay.
+      // Kill without a grace period: if a client deleted the key, no lock-delay holds back the next holder.
       if (holding && isOwnSession) kill("the lease was lost");
       break;
     case "renew-failed":
@@ -224,14 +233,15 @@ export function step(settings: Settings, before: State, event: Event): { state: 
       if (holding) kill("the command cannot be started");
       break;
     case "child-exited":
-      // The program goes on if the child was asked to end because of the owner or the deadline, or if the fence killed it.
+      // The program keeps running if the worker was stopped for an owner change or the deadline, or killed by the
+      // fence.
       if (
         state.exitCode === null
           ? holding && !state.signalled && !killedByFence(event.code)
           : state.exitCode !== EXIT_CANNOT_START
       )
         state.exitCode = event.code;
-      // What it started may have outlived it.
+      // The worker's child processes may have outlived it.
       if (holding) kill(state.reason ?? `the worker exited with code ${event.code}`);
       break;
     case "dead":
@@ -242,8 +252,8 @@ export function step(settings: Settings, before: State, event: Event): { state: 
 
     case "release-failed":
       if (state.phase !== "releasing" || !isOwnSession) break;
-      // Destroying a session that holds the lock would block the lock for the lock-delay. Standby finds the lock still held, and gives it back.
-      // A program that ends has no standby, so it destroys the session.
+      // Destroying a session that holds the lock would start the lock-delay, so return to standby, which retries the
+      // release. An exiting program cannot retry, so it destroys the session.
       if (state.exitCode === null) standby(state.reason);
       else enterPhase("destroying", state.reason, { type: "destroy", session: event.session });
       break;
@@ -267,7 +277,7 @@ export function step(settings: Settings, before: State, event: Event): { state: 
     }
   }
 
-  // Last, and after every event: the machine may have been suspended before it.
+  // Check the deadlines after every event, because the machine may have been suspended just before it.
   const sinceRenewalMs = at - state.renewedAt;
   if (state.phase === "active" || state.phase === "draining") {
     if (sinceRenewalMs >= timing.killAfterMs) kill(`no renewal for ${Math.round(sinceRenewalMs)} ms`);

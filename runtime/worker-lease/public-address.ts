@@ -1,7 +1,7 @@
 /**
- * An exchange accepts an API key only from known addresses. From any other it would refuse every order, which shows only
- * at the next order. On a node with another public address, a worker does not take the lease, or gives it back, and ends.
- * Nomad then tries another node.
+ * Checks the node's public IP address against the exchange's allowlist for the API key. From an unlisted address, the
+ * exchange would refuse every order, and that would show only at the next order. On such a node, the lease program does
+ * not acquire the lease, or releases it, and exits. Nomad then tries another node.
  */
 import { isIPv4 } from "node:net";
 import type { LeaseClient } from "./consul";
@@ -9,14 +9,19 @@ import { sendRequest } from "./http";
 import { describeError, type Log } from "./log";
 
 const LOOKUP_TIMEOUT_MS = 2_000;
-/** Between two looks while all is well: they ask a third party's site. */
+/**
+ * Interval between lookups while the address is on the allowlist. It is long because they go to third-party services.
+ */
 const CHECK_INTERVAL_MS = 10_000;
 const RETRY_INTERVAL_MS = 500;
-/** Two looks agree by then; the second comes a little less than a second after the first answer. Nomad tries the node five more times before another. */
+/**
+ * How long an unlisted address must persist before shutdown. This takes two matching lookups, because the second comes
+ * just under a second after the first. Nomad retries the node five more times before it tries another.
+ */
 const MISMATCH_GRACE_MS = 600;
-/** The sites that tell addresses are no part of trading: a worker that cannot learn its own waits no longer than this. */
+/** Longest time that an unknown address delays the worker's start. Trading must not depend on the lookup services. */
 const UNKNOWN_ADDRESS_WAIT_MS = 15_000;
-/** Exit code, as sysexits.h has it for a temporary failure. */
+/** Exit code if the public address is not on the allowlist (EX_TEMPFAIL in sysexits.h). */
 export const EXIT_UNLISTED_ADDRESS = 75;
 
 export class PublicAddressMonitor {
@@ -25,9 +30,9 @@ export class PublicAddressMonitor {
   private readonly now: () => number;
   private readonly log: Log;
   private readonly shutDown: (why: string) => void;
-  /** The address in the newest answer. */
+  /** The public address from the latest lookup, or null if it is unknown. */
   address: string | null = null;
-  /** Since when it is another one, or unknown. */
+  /** Time at which the address last changed between listed, unlisted and unknown. */
   private since: number;
   private dueAt = -Infinity;
   private pendingLookup: Promise<void> | undefined;
@@ -35,7 +40,7 @@ export class PublicAddressMonitor {
   private lookupError = "it has not been queried yet";
   private shutdownRequested = false;
 
-  /** @param parts `leave`: ends the worker, and this program */
+  /** @param parts `shutDown` stops the worker, and then this program */
   constructor(
     { addresses, askedAt }: { addresses: string[]; askedAt: string[] },
     { now, log, shutDown }: { now: () => number; log: Log; shutDown: (why: string) => void },
@@ -48,12 +53,12 @@ export class PublicAddressMonitor {
     this.since = now();
   }
 
-  /** null: the address is not known. */
+  /** Whether the address is on the allowlist, or null if the address is unknown. */
   get expected(): boolean | null {
     return this.address === null ? null : this.addresses.includes(this.address);
   }
 
-  /** Asks for the address when the next look is due. */
+  /** Looks up the address if a lookup is due, and waits for any lookup in progress. */
   refreshIfDue(): Promise<void> {
     if (this.pendingLookup === undefined && this.now() >= this.dueAt)
       this.pendingLookup = this.refresh().finally(() => (this.pendingLookup = undefined));
@@ -84,13 +89,16 @@ export class PublicAddressMonitor {
     this.dueAt = now + (expected ? CHECK_INTERVAL_MS : RETRY_INTERVAL_MS);
   }
 
-  /** What is wrong with the address, for people. */
+  /** A message for operators that the address is unknown or unlisted. */
   private get problem() {
     if (this.address === null) return `the public address of this node is not known: ${this.lookupError}`;
     return `the public address of this node is ${this.address}, but the API key's allowlist has ${this.addresses.join(" and ")}`;
   }
 
-  /** Why a worker is not started now; undefined when it may be. */
+  /**
+   * Returns why the address prevents starting the worker, if it does. A persistent mismatch also shuts the program
+   * down.
+   */
   async findStartBlocker(): Promise<string | undefined> {
     await this.refreshIfDue();
     if (this.expected) return undefined;
@@ -99,7 +107,7 @@ export class PublicAddressMonitor {
     return this.problem;
   }
 
-  /** For a worker that runs. */
+  /** Rechecks the address while the worker runs, and shuts down if it stays unlisted. */
   async checkWhileRunning(): Promise<void> {
     await this.refreshIfDue();
     this.shutDownIfMismatchPersists();
@@ -113,9 +121,10 @@ export class PublicAddressMonitor {
 }
 
 /**
- * An unknown address wins only when more services report one than report a known one.
- * @returns as soon as half of the services confirm a known address, so a slow one delays no failover
- * @throws AggregateError when none reports an address
+ * Chooses the public address from the lookup services' answers. An unlisted address wins only if more services report
+ * an unlisted address than a listed one. Resolves as soon as half of the services confirm a listed address, so that a
+ * slow service does not delay a failover.
+ * @throws AggregateError if no service reports an address
  */
 function electAddress(answers: Promise<string>[], known: string[]): Promise<string> {
   const [listed, unlisted]: string[][] = [[], []];
@@ -131,7 +140,7 @@ function electAddress(answers: Promise<string>[], known: string[]): Promise<stri
   });
 }
 
-/** @returns the address that an answer consists of */
+/** Returns the IPv4 address that the lookup service at `url` reports for this node. */
 async function fetchPublicAddress(url: string): Promise<string> {
   const { status, text } = await sendRequest(url, { timeoutMs: LOOKUP_TIMEOUT_MS, family: 4 }).response.catch(
     (error) => {
@@ -143,7 +152,7 @@ async function fetchPublicAddress(url: string): Promise<string> {
   return address;
 }
 
-/** @returns the same, taken and held only where the exchange knows the address */
+/** Wraps a lease client so that the lease is neither acquired nor kept from an address that is not on the allowlist. */
 export function withPublicAddressCheck(lease: LeaseClient, owner: string, address?: PublicAddressMonitor): LeaseClient {
   if (address === undefined) return lease;
   return {
@@ -153,7 +162,7 @@ export function withPublicAddressCheck(lease: LeaseClient, owner: string, addres
         const why = await address.findStartBlocker();
         if (why !== undefined) return { type: "observe-failed", why };
       } else if (outcome.type === "observed") void address.refreshIfDue();
-      // Not waited for: the next renewal is due.
+      // Do not await the check, because it must not delay the next renewal.
       else if (outcome.type === "renewed") void address.checkWhileRunning();
       return outcome;
     },

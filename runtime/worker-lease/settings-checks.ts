@@ -1,4 +1,4 @@
-/** What each setting must be, and the inequalities between the times. */
+/** Validates the lease program's settings: each value, and the inequalities between the durations. */
 
 import { isIP } from "node:net";
 import type { Timing, LeaseSettings } from "./settings";
@@ -35,7 +35,7 @@ const millisecondsCheck = (
   ok: (value) => Number.isInteger(value) && (value as number) >= min && (value as number) <= max,
 });
 
-/** by path */
+/** The check for each setting, by its dotted path. */
 const CHECKS: Readonly<Record<string, SettingCheck>> = {
   owner: {
     expected: '"nomad" or "legacy"',
@@ -154,7 +154,10 @@ const CHECKS: Readonly<Record<string, SettingCheck>> = {
   "timing.stopGraceMs": millisecondsCheck("the worker has this long to exit in a graceful stop", 20_000),
 };
 
-/** From a kill that is due until everything is verified dead: a tick of 100 ms, and room for a machine that is busy. */
+/**
+ * Time allowed from the kill deadline until all processes are confirmed dead: one 100 ms tick, plus slack for a busy
+ * machine.
+ */
 export const KILL_MARGIN_MS = 1_000;
 
 const TIMING_INEQUALITIES: readonly { rule: string; why: string; holds: (timing: Timing) => boolean }[] = [
@@ -185,7 +188,7 @@ const TIMING_INEQUALITIES: readonly { rule: string; why: string; holds: (timing:
   },
 ];
 
-/** @returns every error there is */
+/** Returns a message for every error in the parsed settings. */
 export function findSettingsErrors(given: unknown): string[] {
   if (given === null || typeof given !== "object" || Array.isArray(given))
     return ["the settings are not a JSON object, so none of them can be read: write { ... } there"];
@@ -231,7 +234,7 @@ export function findSettingsErrors(given: unknown): string[] {
 
 const NESTED_SETTINGS = ["keys", "timing", "egress"];
 
-/** @returns values by path */
+/** Returns the settings' values by dotted path, such as "timing.ttlMs". */
 function flattenSettings(given: object): Map<string, unknown> {
   const values = new Map<string, unknown>();
   for (const [name, value] of Object.entries(given)) {

@@ -1,34 +1,42 @@
-/** The command line, settings.json and the environment, checked at the start: all errors at once. */
+/**
+ * Reads and validates the command line, the settings file and the environment at startup, reporting all errors at once.
+ */
 import { readFileSync } from "node:fs";
 import type { Timing as ProtocolTiming } from "./protocol";
 import { findSettingsErrors } from "./settings-checks";
 
 export interface LeaseSettings {
-  /** value of the owner key under which this side may run the worker */
+  /** This program may run the worker only while the owner key has this value. */
   owner: "nomad" | "legacy";
-  /** Consul keys */
+  /** Paths of the owner key and the lease key in Consul's KV store. */
   keys: { owner: string; lease: string };
-  /** Consul node that the session is made on */
+  /** The Consul node on which the session is created. */
   node: string;
-  /** URLs of local agents, asked first */
+  /** URLs of the local Consul agents, which are tried first. */
   agents: string[];
-  /** URLs of Consul's servers, asked when no agent answers */
+  /** URLs of the Consul servers, which are tried if no agent responds. */
   servers: string[];
-  /** PEM of the authority of https endpoints; default: the system's */
+  /** PEM file with the CA certificate for https endpoints. Defaults to the system's CAs. */
   caFile?: string;
-  /** the Consul token; read anew for each request */
+  /** File with the Consul token. It is reread for each request. */
   tokenFile: string;
-  /** that /healthz, /state and /metrics listen on; default 0.0.0.0 */
+  /** Listen address for /healthz, /state and /metrics. Defaults to 0.0.0.0. */
   address?: string;
-  /** of /healthz, /state and /metrics; 0: any free one, which the log names */
+  /** Port for /healthz, /state and /metrics. 0 selects a free port, which is logged. */
   port: number;
-  /** the worker's own metrics, appended to ours */
+  /** URL of the worker's own metrics, which are appended to /metrics. */
   childMetricsUrl?: string;
-  /** how everything that the worker starts is found and killed */
+  /** How the worker's processes are found and killed. */
   containment: "container" | "host" | "process-group";
-  /** whether the kernel ends the worker at its deadline when this program does not, since it sleeps; the worker must run on Bun */
+  /**
+   * Whether a kernel timer kills the worker at its deadline, even if this program is suspended. Requires a worker on
+   * Bun.
+   */
   fence: "kernel-timer" | "none";
-  /** addresses by which the exchange knows the API key, and URLs that answer with one's own; default: any will do */
+  /**
+   * The API key's IP allowlist, and URLs of services that return the caller's address. If omitted, any address is
+   * accepted.
+   */
   egress?: { addresses: string[]; askedAt: string[] };
   timing: Timing;
 }
@@ -36,17 +44,17 @@ export interface LeaseSettings {
 export interface Timing extends ProtocolTiming {
   ttlMs: number;
   lockDelayMs: number;
-  /** for one request to Consul, over all endpoints; a renewal is two */
+  /** Time limit for one Consul request across all endpoints. A renewal takes two requests. */
   requestTimeoutMs: number;
 }
 
-/** Exit code of a wrong command line or wrong settings, as sysexits.h has it. */
+/** Exit code for an invalid command line or invalid settings (EX_USAGE in sysexits.h). */
 export const EXIT_USAGE = 64;
 
 export class SettingsError extends Error {
   readonly errors: string[];
 
-  /** @param errors each: what is wrong, why it matters, how to fix it */
+  /** @param errors messages that each state what is wrong, why it matters, and how to fix it */
   constructor(errors: string[]) {
     super(errors.join("\n"));
     this.errors = errors;
@@ -56,8 +64,9 @@ export class SettingsError extends Error {
 const USAGE = "worker-lease.mjs <settings.json> -- <command> [argument ...]";
 
 /**
- * @param argv without runtime and program
- * @throws SettingsError with every error there is
+ * Returns the validated settings, and the worker's command.
+ * @param argv the arguments after the runtime and the program's path
+ * @throws SettingsError that lists all errors
  */
 export function readSettings(
   argv: readonly string[],
@@ -80,7 +89,7 @@ export function readSettings(
       `${file} cannot be read as JSON (${(error as Error).message}), and the lease has no settings of its own: write one JSON object there`,
     ]);
   }
-  // Where one file serves every node, the node's name comes by environment.
+  // If all nodes share one settings file, the node's name comes from the environment.
   const node = environment.WORKER_LEASE_NODE;
   if (node && given !== null && typeof given === "object" && !("node" in given)) given = { ...given, node };
   errors.push(...findSettingsErrors(given).map((error) => `${file}: ${error}`));
@@ -88,7 +97,7 @@ export function readSettings(
   return { settings: given as LeaseSettings, command };
 }
 
-/** The worker's environment: ours without what gives access to the lease. */
+/** Returns the worker's environment: this program's, without Consul tokens and WORKER_LEASE_* variables. */
 export function childEnvironment(environment: Readonly<Record<string, string | undefined>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(environment).flatMap(([name, value]) =>

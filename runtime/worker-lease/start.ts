@@ -1,4 +1,7 @@
-/** One file, three parts: the lease program; and in the worker's process, when Bun loads it there, the fence and its thread. */
+/**
+ * The bundle's entry point. The bundle has three roles: the lease program, the fence that Bun preloads into the
+ * worker's process, and the fence's thread.
+ */
 import { fileURLToPath } from "node:url";
 import { isMainThread } from "node:worker_threads";
 import { FENCE_VARIABLE } from "./fence";
@@ -7,7 +10,7 @@ import { runLeaseProgram } from "./main";
 
 export { watchDeadlines } from "./fence-worker";
 
-// Bun loads it into the worker's own threads as well, where it does nothing.
+// Bun also preloads the bundle into the worker's own threads, where it must do nothing.
 if (isMainThread) {
   const program = fileURLToPath(import.meta.url);
   const fence = process.env[FENCE_VARIABLE];

@@ -1,4 +1,4 @@
-/** /healthz, /state and /metrics. */
+/** The lease program's HTTP server for /healthz, /state and /metrics. */
 import { createServer, type Server } from "node:http";
 import type { LeaseLoop } from "./loop";
 import { remainingMs } from "./protocol";
@@ -15,7 +15,7 @@ export function stateResponse(
   const remaining = remainingMs(settings, state, at);
   return {
     phase: state.phase,
-    // Shown for people; nothing is decided by the wall clock.
+    // For display only. No decision depends on the wall clock.
     since: new Date(Date.now() - (at - state.since)).toISOString(),
     reason: state.reason,
     session: state.session,
@@ -48,7 +48,7 @@ export function metricsSnapshot(
   };
 }
 
-/** @returns once it listens; rejects when it cannot */
+/** Starts the server. Resolves once it is listening, and rejects if it cannot listen. */
 export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, failureLog: FailureLog): Promise<Server> {
   const json = (value: unknown) => ({ type: "application/json", text: `${JSON.stringify(value)}\n` });
   const pages: Map<string, () => Promise<{ status: number; type: string; text: string }>> = new Map(
@@ -83,7 +83,7 @@ export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, fail
   return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen(settings.port, settings.address ?? "0.0.0.0", () => {
-      // What goes wrong from here on is one connection's trouble.
+      // Later errors affect only a single connection, so ignore them.
       server.off("error", reject);
       server.on("error", () => undefined);
       resolve(server);

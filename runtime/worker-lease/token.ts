@@ -1,21 +1,21 @@
-/** The Consul token, read anew for each request, so one that was exchanged counts at once. */
+/** Reads the Consul token from its file for each request, so that a rotated token takes effect immediately. */
 import { readFileSync } from "node:fs";
 
 export class TokenFile {
   private readonly path: string;
   private readonly secrets: Set<string>;
-  /** The last one that could be read: a file that is just being rewritten is empty or not there. */
+  /** The last token that was read. It is used while the file is empty or missing, as during a rewrite. */
   private token = "";
-  /** why it could not be read last */
+  /** Why the last read failed, or undefined if it succeeded. */
   problem: string | undefined;
 
-  /** @param secrets grows by each token, so no log shows one */
+  /** @param secrets the log's redaction list, to which each token is added */
   constructor(path: string, secrets: Set<string>) {
     this.path = path;
     this.secrets = secrets;
   }
 
-  /** @returns undefined when there never was one */
+  /** Returns the file's token, or else the last one that was read. Returns undefined if no read has ever succeeded. */
   read(): string | undefined {
     try {
       const token = readFileSync(this.path, "utf8").trim();

@@ -1,4 +1,4 @@
-/** The containment of a container, in PID namespaces made for it: with an init as Docker makes one, and with the wrapper as PID 1. */
+/** Tests container containment in new PID namespaces: under an init, as in Docker, and with the wrapper as PID 1. */
 import { spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync } from "node:fs";
 import { join } from "node:path";
@@ -66,7 +66,7 @@ describeOnLinux("containment of a container", "root", () => {
         await w.waitForProcesses(6);
         await w.send("kill").waitForMessage("dead");
         const zombies = spawnSync("ps", ["-o", "stat=", "--ppid", String(w.pid())], { encoding: "utf8" }).stdout;
-        // Neither runtime reaps what it adopted, so there is something to take for alive.
+        // Neither runtime reaps adopted orphans, so there are zombies that could be mistaken for live processes.
         if (under === IN_NEW_NAMESPACE) expect(zombies).toContain("Z");
         expect(w.livePids()).toEqual([]);
       });
@@ -115,7 +115,7 @@ describeOnLinux("containment of a container", "root", () => {
     );
   });
 
-  /** Whether a process that was there before is left alone. */
+  /** Returns whether a process that was in the namespace before the wrapper survives a start and a kill. */
   async function sparesExistingProcess(bundle: string): Promise<boolean> {
     const w = wrapper({
       runtime,
@@ -140,7 +140,7 @@ describeOnLinux("containment of a container", "root", () => {
     ).toBe(false);
   });
 
-  /** Whether nothing lives once everything is said to be dead. */
+  /** Returns whether all processes are really dead once killAll has resolved. */
   async function killsAll(bundle: string): Promise<boolean> {
     const { command, count } = detachingFamily(folder);
     const w = wrapper({ runtime, bundle, under: IN_NEW_NAMESPACE, command: [command] }).send("start");

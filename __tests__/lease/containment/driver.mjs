@@ -1,9 +1,9 @@
 /**
- * A program with nothing but the containment in it, driven over its input:
+ * Runs only the containment, controlled through stdin.
  *
- *   <runtime> driver.mjs <containment bundle> container|host -- <command> [args...]
+ * Usage: <runtime> driver.mjs <containment bundle> container|host -- <command> [args...]
  *
- * Reads one word a line: start, kill, exit, or a signal for the command. Says one JSON object a line.
+ * Reads one word per line: start, kill, exit, or the name of a signal for the command. Prints one JSON object per line.
  */
 import { createInterface } from "node:readline";
 
@@ -22,7 +22,7 @@ for await (const word of createInterface({ input: process.stdin })) {
     print({ dead: performance.now() - began });
   } else if (word === "start") {
     try {
-      // The mark is in the environment of the command and its children, and not in ours.
+      // Only the command and its children get the marker variable; the driver does not have it.
       const started = containment.start(command, { ...process.env, GVFX_MARK: process.env.GVFX_MARK_OF_CHILDREN });
       print({ started: true });
       started.exited.then(({ code }) => print({ exited: code, pid: started.pid }));

@@ -1,4 +1,4 @@
-/** Containment by process group, which is macOS's and runs on Linux too. */
+/** Tests process-group containment, which is meant for macOS but also runs on Linux. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
@@ -8,12 +8,12 @@ import { TemporaryFolder } from "./programs";
 const folder = new TemporaryFolder();
 afterAll(() => folder.remove());
 
-/** Prints its own PID, a child's, and that of a child in a session of its own. */
+/** A worker script that prints three PIDs: its own, a child's, and that of a child in a separate session. */
 const WORKER = `const { spawn } = require("node:child_process");
 const start = (detached) => spawn("sleep", ["60"], { detached, stdio: "ignore" }).pid;
 process.on("SIGTERM", () => process.exit(7));
 console.log(process.pid, start(false), start(true));`;
-/** Stands for the lease program: a line on its input says what to do. */
+/** A stand-in for the lease program. It starts the worker, and stops or kills it on a command from stdin. */
 const HOLDER = `import { createContainment } from ${JSON.stringify(folder.bundle())};
 const group = createContainment("process-group", { log() {} });
 if (group.problem()) throw new Error(group.problem());

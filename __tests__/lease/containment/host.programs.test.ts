@@ -1,4 +1,4 @@
-/** The containment on a Linux host, as root and as another user: namespaces made by the host's own util-linux. */
+/** Tests host containment as root and as another user, with namespaces that the host's util-linux creates. */
 import { detachingFamily, forkingFamily, signalIgnoringScript } from "./process-trees";
 import {
   AS_NOBODY,
@@ -24,7 +24,7 @@ afterEach(() => wrappers.splice(0).forEach((w) => w.end()));
 afterAll(() => folder.remove());
 
 const sleep = (ms: number) => new Promise((done) => setTimeout(done, ms));
-/** unshare, the namespace's first process, and the command. */
+/** Processes that the containment adds to the command's: unshare, and the namespace's PID 1. */
 const CONTAINMENT_PROCESS_COUNT = 2;
 
 const USERS = [
@@ -55,7 +55,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         const { command, count } = family(folder);
         const w = wrapper({ runtime, under, command: [command] }).send("start");
         await w.waitForProcesses(count + CONTAINMENT_PROCESS_COUNT);
-        // Death signals belong to the thread that started us: they must not come while it is well.
+        // A parent-death signal is tied to the spawning thread. Check that none fires while the wrapper is healthy.
         await sleep(500);
         expect(w.livePids().length).toBeGreaterThan(count / 2);
         const { ms, left } = await w.killAndMeasure(DEAD_WITHIN_MS);
@@ -91,7 +91,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         for (const between of [0, 1]) {
           const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
           await w.waitForProcesses(1 + CONTAINMENT_PROCESS_COUNT);
-          // In the order of their start: unshare, the namespace's first process, the command.
+          // Sorted PIDs are in start order: unshare, the namespace's PID 1, the command.
           process.kill(w.livePids().sort((a, b) => a - b)[between], "SIGKILL");
           expect((await w.waitForMessage("exited")).exited).not.toBe(0);
           await w.send("kill").waitForMessage("dead");
@@ -132,7 +132,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
 
     const runtime = process.execPath;
 
-    /** Whether nothing outlives a wrapper that is killed. */
+    /** Returns whether all worker processes die when the wrapper is killed. */
     async function workerDiesWithWrapper(bundle: string): Promise<boolean> {
       const { command, count } = detachingFamily(folder);
       const w = wrapper({ runtime, under, bundle, command: [command] }).send("start");
@@ -153,7 +153,10 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       ).toBe(false);
     });
 
-    /** Whether nothing starts when the wrapper dies while setpriv, made slow here, has yet to ask for the death signal. */
+    /**
+     * Returns whether the command stays unstarted if the wrapper dies before a slowed setpriv sets the parent-death
+     * signal.
+     */
     async function preventsLateStart(bundle: string): Promise<boolean> {
       folder.script("setpriv", `sleep 1\nexec /usr/bin/setpriv "$@"`);
       const command = signalIgnoringScript(folder);

@@ -1,11 +1,14 @@
-/** What a worker may start, each as a shell script: children that do not want to end, or cannot be found from their parent. */
+/** Shell scripts that act as workers whose processes resist termination, or cannot be found through their parent. */
 import type { TemporaryFolder } from "./programs";
 
-/** Ignores what can be ignored, and ends by itself never. */
+/** Writes a script that ignores termination signals and never exits, and returns its path. */
 export const signalIgnoringScript = (folder: TemporaryFolder): string =>
   folder.script("stubborn", "trap '' TERM INT HUP QUIT\nwhile :; do sleep 0.1; done");
 
-/** Five that outlive their parent, which ignores SIGTERM: in sessions of their own, and adopted by the reaper. @returns how many are alive at least */
+/**
+ * Writes a script that ignores SIGTERM, and starts five processes that outlive it, in separate sessions or as orphans.
+ * `count` is the minimum number of live processes.
+ */
 export function detachingFamily(folder: TemporaryFolder): { readonly command: string; readonly count: number } {
   const session = folder.script("session", "trap '' TERM HUP\nwhile :; do sleep 1; done");
   return {
@@ -17,7 +20,10 @@ export function detachingFamily(folder: TemporaryFolder): { readonly command: st
   };
 }
 
-/** Ten chains in which each process starts its detached follower and ends, among a hundred that wait. Killing them one by one never ends. */
+/**
+ * Writes a script that starts 100 idle processes, and ten chains in which each process starts a detached successor and
+ * exits. Killing them one by one would never finish.
+ */
 export function forkingFamily(folder: TemporaryFolder): { readonly command: string; readonly count: number } {
   const relay = folder.script("relay", `sleep 0.1\nsetsid "$0" &`);
   return {
@@ -29,6 +35,6 @@ export function forkingFamily(folder: TemporaryFolder): { readonly command: stri
   };
 }
 
-/** Leaves dead children that nobody reaps while it lives, and afterwards only an init does. */
+/** Writes a script that leaves zombies, which it never reaps. After it exits, only an init reaps them. */
 export const zombieLeavingScript = (folder: TemporaryFolder): string =>
   folder.script("careless", "for i in 1 2 3 4 5; do ( sleep 1000 & ) ; done\nsleep 0.01 & exec sleep 1000");

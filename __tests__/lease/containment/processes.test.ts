@@ -42,7 +42,7 @@ describe("a process in /proc", () => {
     ["Z", 1, false],
     ["X", 1, false],
     ["Z", 0, false],
-    // Its first thread has ended, and another one may well place an order.
+    // Only the main thread has exited. Another thread could still place an order.
     ["Z", 2, true],
   ])("in state %s with %i threads is alive: %s", (state, threads, alive) => {
     expect(isAlive(parseStat(stat("bun", state, threads)))).toBe(alive);
@@ -62,9 +62,9 @@ describe("a command", () => {
     expect(resolveCommand(["echo", "a b"], { PATH: `/nowhere${delimiter}${folder}` })).toEqual([file, "a b"]);
     expect(findProgram("text", folder)).toBeUndefined();
     expect(findProgram(file, undefined)).toBe(file);
-    // A folder can be "executed" too.
+    // A directory also has execute permission, but is not a program.
     expect(findProgram(folder, undefined)).toBeUndefined();
-    // Not from wherever we happen to be.
+    // Relative PATH entries are ignored, so the working directory is never searched.
     expect(findProgram("package.json", ".")).toBeUndefined();
   });
 
@@ -89,7 +89,7 @@ describe("a command", () => {
 });
 
 describe("a PID namespace", () => {
-  /** A host whose unshare works only where a shell condition on its arguments, "$*", holds. */
+  /** Probes a fake host on which unshare succeeds only if a shell condition on its arguments ("$*") is true. */
   const host = (condition: string, root: boolean, settings: Record<string, string> = {}) => {
     const setpriv = program(
       "setpriv",

@@ -1,4 +1,4 @@
-/** Real wrappers with real processes under them, found again by a mark in their environment. */
+/** Runs the containment with real processes, which the tests find by a marker in their environment. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import {
   accessSync,
@@ -18,9 +18,9 @@ import { bundleModules, type Defect } from "../planted-defects";
 
 const DRIVER = join(__dirname, "driver.mjs");
 const MARK = "GVFX_MARK=";
-/** A very busy machine's time to end what is to end, in milliseconds; an idle one takes some 20. */
+/** Time allowed for killed processes to die on a very busy machine. An idle machine takes about 20 ms. */
 export const DEAD_WITHIN_MS = 5000;
-/** What lives for so long after its wrapper, in milliseconds, is meant to live on. */
+/** A process that outlives its wrapper by this long counts as having escaped. */
 export const SURVIVAL_THRESHOLD_MS = 2000;
 
 export type ContainmentKind = "container" | "host";
@@ -50,26 +50,29 @@ const findInPath = (name: string): string | undefined =>
 
 export const BUN = findInPath("bun");
 
-/** A group of tests for each program that runs the lease: Bun in production, Node where a legacy host has that. Visibly skipped for one that is absent. */
+/**
+ * Declares a test group for each runtime of the lease program: Bun, as in production, and Node, as on some legacy
+ * hosts. The Bun group is reported as skipped if Bun is missing.
+ */
 export function describeEachRuntime(body: (runtime: string) => void): void {
   describe("node", () => body(process.execPath));
   if (BUN) describe("bun", () => body(BUN));
   else describe.skip("bun (skipped: it is not on PATH)", () => body("bun"));
 }
 
-/** A namespace of our own stands for a container: its PID 1 is an init, or the wrapper. */
+/** Command prefix that simulates a container: the program that follows becomes PID 1 of a new PID namespace. */
 export const IN_NEW_NAMESPACE = ["unshare", "--pid", "--fork", "--kill-child=KILL", "--mount-proc", "--"];
 export const INIT =
   findInPath("tini") ??
   findInPath("docker-init") ??
   (existsSync("/usr/libexec/docker/docker-init") ? "/usr/libexec/docker/docker-init" : undefined);
-/** Who runs a worker on a host: not root. */
+/** Command prefix that switches to the user nobody, because a worker on a host does not run as root. */
 export const AS_NOBODY = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups", "--"];
 
 const canRunUnder = (command: readonly string[]): boolean =>
   spawnSync(command[0], [...command.slice(1), "true"]).status === 0;
 
-/** Like `describe`, but visibly skipped where this machine cannot do it. */
+/** Like `describe`, but skips the group, with the reason, if this machine cannot create the required namespaces. */
 export function describeOnLinux(title: string, needs: "root" | "user namespaces", body: () => void): void {
   const asNobody = process.geteuid?.() === 0 ? AS_NOBODY : [];
   const absent =
@@ -86,7 +89,7 @@ export function describeOnLinux(title: string, needs: "root" | "user namespaces"
   else describe(title, body);
 }
 
-/** A folder that everyone may read, and that goes with the tests. */
+/** A world-readable temporary directory for a test file's scripts and bundles. */
 export class TemporaryFolder {
   readonly path = mkdtempSync(join(tmpdir(), "gvfx-contain-"));
 
@@ -125,15 +128,15 @@ export interface WrapperOptions {
   readonly runtime: string;
   readonly kind: ContainmentKind;
   readonly command: readonly string[];
-  /** What stands before the runtime: a namespace, an init, another user. @default nothing */
+  /** Command prefix before the runtime, for a namespace, an init or another user. @default none */
   readonly under?: readonly string[];
   /** Path of the containment bundle. */
   readonly bundle: string;
-  /** Looked through before the rest of PATH. @default nothing */
+  /** Directory to prepend to PATH. @default none */
   readonly path?: string;
 }
 
-/** A wrapper that runs until the test ends. */
+/** A running driver.mjs, which wraps a command in the containment until the test ends. */
 export class Wrapper {
   private static count = 0;
   readonly mark = `${MARK}${process.pid}-${++Wrapper.count}`;
@@ -156,7 +159,7 @@ export class Wrapper {
       try {
         this.messages.push(JSON.parse(line) as DriverMessage);
       } catch {
-        // The command's own output.
+        // Lines that are not JSON are the command's own output.
       }
     });
     this.ended = new Promise((done) => this.process.once("exit", (code) => done(code)));
@@ -167,7 +170,7 @@ export class Wrapper {
     return this;
   }
 
-  /** The first thing said that has a field, at the latest when a busy machine has had its time. */
+  /** Waits up to 60 s for the driver's first message that has `field`, and returns it. */
   async waitForMessage(field: keyof DriverMessage): Promise<DriverMessage> {
     await until(
       () => this.messages.some((s) => field in s),
@@ -176,7 +179,7 @@ export class Wrapper {
     return this.messages.find((s) => field in s) as DriverMessage;
   }
 
-  /** The host's PID of the wrapper itself, below the programs that launch it. */
+  /** Returns the host PID of the driver, skipping the programs that launch it. */
   pid(): number {
     for (let pid = this.process.pid as number; ;) {
       if (
@@ -190,12 +193,12 @@ export class Wrapper {
     }
   }
 
-  /** Everyone alive that the command started, and the command. */
+  /** Returns the PIDs of the command and all of its live descendants. */
   livePids(): number[] {
     return pids().filter((pid) => isAlive(pid) && hasMarker(pid, this.mark));
   }
 
-  /** Until so many are alive. */
+  /** Waits until at least `count` of the command's processes are alive. */
   async waitForProcesses(count: number): Promise<void> {
     await until(
       () => this.livePids().length >= count,
@@ -203,7 +206,10 @@ export class Wrapper {
     );
   }
 
-  /** Ends the wrapper as nothing can be ended worse, and measures until all that it started is dead. @returns milliseconds, or who lives after `withinMs` */
+  /**
+   * Kills the wrapper with SIGKILL, and waits up to `withinMs` for its processes to die. Returns the elapsed time and
+   * the surviving PIDs.
+   */
   async killAndMeasure(withinMs: number): Promise<{ readonly ms: number; readonly left: readonly number[] }> {
     const began = performance.now();
     process.kill(this.pid(), "SIGKILL");
@@ -215,13 +221,16 @@ export class Wrapper {
     }
   }
 
-  /** Kills the wrapper while it may be starting its command. @param script the command @returns whether the command lives on, or is started later */
+  /**
+   * Kills the wrapper while it may be starting the command `script`. Returns whether the command survives or starts
+   * later.
+   */
   async isOutlivedBy(script: string): Promise<boolean> {
     process.kill(this.pid(), "SIGKILL");
     await this.ended;
     let since: number | undefined;
     let empty = 0;
-    // Between two programs of one process its environment cannot be read for a moment: one empty look is none.
+    // A process's environment is briefly unreadable during exec, so a single empty scan proves nothing.
     await until(() => {
       const alive = this.livePids();
       empty = alive.length === 0 ? empty + 1 : 0;
@@ -231,7 +240,7 @@ export class Wrapper {
     return since !== undefined;
   }
 
-  /** Ends everything, also what a planted defect let live. */
+  /** Kills the wrapper and all of its processes, including any that a planted defect let survive. */
   end(): void {
     this.process.kill("SIGKILL");
     for (let round = 0; round < 50 && this.livePids().length > 0; round++)

@@ -1,19 +1,22 @@
-/** Everything that one wrapper started: it runs while any of it is alive and the machine is not frozen. */
+/**
+ * Models the worker and its descendants. They count as running while any of them is alive and the machine is not
+ * frozen.
+ */
 import { Timeline } from "./timeline";
 
 export interface ChildBehavior {
-  /** Milliseconds from SIGTERM until it ends, null: it ignores the signal. */
+  /** Time from SIGTERM until the worker exits, or null if it ignores the signal. */
   readonly endsAfterMs: number | null;
-  /** Milliseconds a kill takes until everything is dead. */
+  /** Time from a kill until all processes are confirmed dead. */
   readonly killMs: number;
-  /** It started a process that only a kill ends. */
+  /** Whether the worker starts a detached process that only a kill ends. */
   readonly detaches: boolean;
   readonly code: number;
 }
 
 export class Child {
   alive = false;
-  /** Whether the process itself, and not only what it detached, is there. */
+  /** Whether the worker's main process is alive, regardless of detached processes. */
   private process = false;
   frozenTotal = 0;
   private frozenUntil = 0;
@@ -31,12 +34,12 @@ export class Child {
     return this.alive && this.timeline.now >= this.frozenUntil;
   }
 
-  /** Whether the worker itself runs, which trades: not only what it detached. */
+  /** Whether the worker's main process, which places the orders, is running. */
   get trading(): boolean {
     return this.process && this.running;
   }
 
-  /** How long it will stand still from now. */
+  /** Remaining time for which the worker is frozen. */
   get frozenForMs(): number {
     return Math.max(0, this.frozenUntil - this.timeline.now);
   }
@@ -60,7 +63,7 @@ export class Child {
     this.news.exited(code);
   }
 
-  /** The kernel's timer has run out: the worker itself is dead at once, though everything stands still. */
+  /** Simulates the fence's timer firing: the worker's main process dies at once, even while the machine is frozen. */
   fence(): void {
     this.exit(137);
     this.changed();
@@ -69,7 +72,7 @@ export class Child {
   kill(): void {
     if (this.dying) return;
     this.dying = true;
-    // Dead a little before it is known to be.
+    // The processes die shortly before their death is confirmed.
     this.afterUnfrozenMs(this.habits.killMs * 0.9, () => {
       const exited = this.process;
       this.process = false;
@@ -82,7 +85,7 @@ export class Child {
     });
   }
 
-  /** The wrapper was killed with -9: the kernel ends the rest with it. */
+  /** Simulates a SIGKILL of the wrapper, after which the kernel kills all worker processes. */
   crash(): void {
     this.process = false;
     this.generation += 1;
@@ -102,7 +105,7 @@ export class Child {
     this.changed();
   }
 
-  /** In the child's own time, which stands still while it is frozen. */
+  /** Runs `action` after `ms`, not counting the time for which the worker is frozen. */
   private afterUnfrozenMs(ms: number, action: () => void, generation = this.generation): void {
     const frozen = this.frozenTotal;
     this.timeline.after(ms, () => {

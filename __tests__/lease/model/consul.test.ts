@@ -1,4 +1,6 @@
-/** The modelled Consul does what the real one, 1.21.4, was measured to do, or what holds in the model would prove nothing. */
+/**
+ * Checks that the modelled Consul matches the measured behaviour of Consul 1.21.4, on which the model's results depend.
+ */
 import { Consul, type Request } from "./consul";
 import { loadProtocol } from "./protocol-source";
 import { Timeline } from "./timeline";

@@ -1,8 +1,9 @@
 /**
- * Consul 1.21 as far as the lease uses it, read from its sources (session_ttl.go, kvs_endpoint.go, state/session.go) and measured:
- * - a session ends at twice its TTL after the last renewal that reached the leader, and the count starts anew with each leader;
- * - any end of a session that holds the lock starts the lock-delay; a release does not, and deleting the key does not;
- * - a deposed leader answers renewals, without effect, until its raft lease is over; what is consistent fails there.
+ * Models the parts of Consul 1.21 that the lease uses, based on its sources (session_ttl.go, kvs_endpoint.go,
+ * state/session.go) and on measurements:
+ * - A session expires at twice its TTL after the last renewal reached the leader. A new leader restarts the count.
+ * - Invalidating a session that holds the lock starts the lock-delay. Releasing the lock or deleting the key does not.
+ * - A deposed leader acknowledges renewals, without effect, until its Raft lease ends. Consistent requests to it fail.
  */
 import { Timeline } from "./timeline";
 
@@ -18,12 +19,12 @@ export type ConsulResponse =
 export interface ConsulSettings {
   readonly ttlMs: number;
   readonly lockDelayMs: number;
-  /** Planted defect: the lock is taken without a look at the owner key's index. */
+  /** Planted defect: the lock is granted without checking the owner key's index. */
   readonly ignoresIndex?: boolean;
 }
 
 export class Consul {
-  /** When each session ends, unless it is renewed. */
+  /** Expiry time of each session, by session ID. */
   private readonly sessions = new Map<string, number>();
   private readonly deposed = { until: 0, contenders: 0, sessions: new Set<string>() };
   private holder: string | null = null;
@@ -33,7 +34,7 @@ export class Consul {
   private sessionCount = 0;
   private leader = true;
   private silent = false;
-  /** Called when a contender's session got the lock. */
+  /** Called when a contender's session acquires the lock. */
   granted: (contender: number, session: string) => void = () => undefined;
 
   constructor(
@@ -42,7 +43,10 @@ export class Consul {
     public owner: Owner,
   ) {}
 
-  /** @returns undefined: no answer @param contender its number, which decides whom it talks to after an election */
+  /**
+   * Returns Consul's response to a request, or undefined if the servers are unreachable.
+   * @param contender the sender's number, which determines whether it reaches the deposed leader after an election
+   */
   handle(contender: number, request: Request): ConsulResponse | undefined {
     if (this.silent) return undefined;
     if (this.timeline.now < this.deposed.until && (this.deposed.contenders >> contender) & 1) {
@@ -98,13 +102,15 @@ export class Consul {
     this.timeline.at(this.sessions.get(session)!, () => {
       const endsAt = this.sessions.get(session);
       if (endsAt === undefined) return;
-      // Without a leader nothing expires; the next one counts anew.
+      // No session expires without a leader, and the next leader restarts all TTLs.
       if (endsAt <= this.timeline.now && this.leader) this.end(session);
       else if (this.leader) this.scheduleExpiry(session);
     });
   }
 
-  /** Expiry, destroy, a node that leaves, an operator: all the same to the lock. */
+  /**
+   * Invalidates a session. Expiry, destruction, a leaving node and an operator all have the same effect on the lock.
+   */
   private end(session: string): void {
     if (!this.sessions.delete(session)) return;
     if (this.holder !== session) return;
@@ -112,7 +118,7 @@ export class Consul {
     this.lockDelayUntil = this.timeline.now + this.settings.lockDelayMs;
   }
 
-  /** The session that holds the lock ends early, as when its node's agent leaves. */
+  /** Invalidates the session that holds the lock, as happens when its node's agent leaves. */
   endHolder(): void {
     if (this.leader && this.holder !== null) this.end(this.holder);
   }
@@ -127,7 +133,11 @@ export class Consul {
     this.ownerIndex = this.index += 1;
   }
 
-  /** @param silent whether the servers do not even answer @param stale how long the deposed leader goes on answering `contenders`, a bit each */
+  /**
+   * Leaves the cluster without a leader for `forMs`.
+   * @param options `silent`: the servers do not respond at all; `staleMs`: how long the deposed leader keeps
+   * responding; `contenders`: bit mask of the contenders that reach the deposed leader
+   */
   loseLeader(forMs: number, options: { silent?: boolean; staleMs?: number; contenders?: number }): void {
     if (!this.leader) return;
     this.leader = false;

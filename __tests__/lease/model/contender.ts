@@ -1,4 +1,7 @@
-/** One wrapper with its child: the real protocol, with a modelled shell of clock, requests and processes around it. */
+/**
+ * Models one lease program (the wrapper) and its worker: the real protocol, with a simulated clock, requests and
+ * processes.
+ */
 import type { Outcome } from "../../../runtime/worker-lease/consul";
 import type { Effect, Settings, State } from "../../../runtime/worker-lease/protocol";
 import { Child, type ChildBehavior } from "./child";
@@ -11,13 +14,13 @@ import { FENCE_ROUNDING_MS, RESUME_MS, TICK_MS, TIMING } from "./timing";
 
 export interface ContenderSettings {
   readonly owner: Owner;
-  /** Rate of its clock against Consul's, 1 is the same. */
+  /** Rate of the contender's clock relative to Consul's; 1 means no drift. */
   readonly rate: number;
   readonly child: ChildBehavior;
   readonly cannotStart: boolean;
 }
 
-/** Whether a timer in the kernel ends the worker at its deadline. */
+/** Whether a kernel timer kills the worker at its deadline. */
 export type FenceKind = "works" | "none" | "broken";
 
 type DeferredKind = "effect" | "tick" | "exited" | "dead" | "other";
@@ -33,12 +36,15 @@ export interface ContenderContext {
   changed(): void;
   exited(): void;
   violated(what: string): void;
-  /** Calls `what` only when a reader follows the log. */
+  /** Logs a line. `what` is evaluated only if the simulation is traced. */
   log(what: () => string): void;
 }
 
 export class Contender {
-  /** Instants in which its worker's leftovers may run beside another worker: they were frozen through their own deadline, and the wrapper is not back yet. */
+  /**
+   * Intervals in which this contender's leftover processes may overlap with another worker, because they were frozen
+   * past their deadline and the wrapper has not yet killed them.
+   */
   readonly excused: { from: number; to: number }[] = [];
   readonly child: Child;
   terminated = false;
@@ -48,9 +54,9 @@ export class Contender {
   private state: State;
   private readonly settings: Settings;
   private thawAt = 0;
-  /** Milliseconds that its clock stood still. */
+  /** Total paused time that the contender's clock did not count. */
   private uncountedMs = 0;
-  /** What waits for the wrapper while it is frozen. */
+  /** Actions that are deferred until the frozen wrapper resumes. */
   private inbox: { what: DeferredKind; action: () => void }[] = [];
   private ordered = { stop: false, signalled: false, exit: null as number | null };
   private readonly effectHooks: {
@@ -77,7 +83,7 @@ export class Contender {
     this.child = new Child(context.timeline, traits.child, () => context.changed(), {
       exited: (code) =>
         this.whenAwake("exited", () => {
-          // What the exit code has to be: the child's, if it ended by itself or after the order to stop.
+          // The wrapper must exit with the worker's code if the worker exited by itself or after a stop request.
           if (this.ordered.stop || !this.ordered.signalled) this.ordered.exit = code;
           this.receive({ type: "child-exited", code });
         }),
@@ -97,7 +103,7 @@ export class Contender {
 
   private tick(): void {
     if (this.terminated) return;
-    // Ticks that were missed come as one.
+    // Missed ticks are coalesced into one.
     if (!this.inbox.some(({ what }) => what === "tick")) this.whenAwake("tick", () => this.receive({ type: "tick" }));
     this.context.timeline.after(TICK_MS / this.traits.rate, () => this.tick());
   }
@@ -126,7 +132,7 @@ export class Contender {
     }
   }
 
-  /** The kernel ends the worker at the deadline, frozen or not; a clock that stood still moves it. */
+  /** Sets the fence's timer, which kills the worker at the deadline even while frozen. A stopped clock postpones it. */
   private fence(): void {
     const { renewedAt } = this.state;
     const { generation } = this.child;
@@ -195,10 +201,13 @@ export class Contender {
     this.child.crash();
   }
 
-  /** The whole machine stands still; afterwards the child may run for a while before the wrapper does. @param unseen its clock stands still too */
+  /**
+   * Freezes the machine. Afterwards, the worker may run briefly before the wrapper resumes.
+   * @param unseen whether the machine's clock also stops
+   */
   pause(forMs: number, unseen = false): void {
     const { timeline, random } = this.context;
-    // One that the wrapper has not got over yet is not joined by another.
+    // Ignore a pause that begins before the wrapper has resumed from the previous one.
     if (this.terminated || forMs <= 0 || timeline.now < this.thawAt) return;
     const until = timeline.now + forMs;
     this.frozenUntil = until;
@@ -213,7 +222,9 @@ export class Contender {
     timeline.at(this.thawAt, () => this.thaw());
   }
 
-  /** Calls `action` the next time the protocol says `effect`: before it is done, for 0, or a while after. */
+  /**
+   * Calls `action` `afterMs` after the protocol next returns `effect`. With 0, calls it before the effect is performed.
+   */
   onNextEffect(effect: Effect["type"], afterMs: number, action: () => void): void {
     this.effectHooks.push({ effect, afterMs, action });
   }
@@ -224,7 +235,10 @@ export class Contender {
     else action();
   }
 
-  /** The program goes on where it stood. Waiting timers, answers and signals then come in any order, but a child's end is told before its death. */
+  /**
+   * Resumes the wrapper. Pending effects run first, then timers, responses and signals in random order, except that the
+   * worker's exit always precedes the confirmation of its death.
+   */
   private thaw(): void {
     const effects = this.inbox.filter(({ what }) => what === "effect");
     const waiting = this.inbox.filter(({ what }) => what !== "effect");

@@ -1,4 +1,7 @@
-/** The lease protocol under random schedules, in simulated time; GVFX_MODEL_RUNS and GVFX_MODEL_SEED for more and others. */
+/**
+ * Tests the lease protocol under random fault schedules, in simulated time. GVFX_MODEL_RUNS sets the number of
+ * schedules, and GVFX_MODEL_SEED the seed.
+ */
 import fc from "fast-check";
 import type { Replacement } from "../planted-defects";
 import { assertProperty, PROPERTIES, type PropertyName } from "./properties";
@@ -8,16 +11,16 @@ import { Simulation, type Defects } from "./simulation";
 
 const RUNS = Number(process.env.GVFX_MODEL_RUNS ?? 350);
 const SEED = Number(process.env.GVFX_MODEL_SEED ?? 7);
-/** Of the properties whose schedules have one fault and little to vary. */
+/** Number of runs for properties whose schedules have one fault and little variation. */
 const FEW_RUNS = Math.ceil(RUNS / 10);
 const MINUTE_MS = 60_000;
 
 const protocol = loadProtocol();
 
-/** What a contender does all the time. */
+/** Matches the trace lines of routine polls and renewals, which failure reports omit. */
 const ROUTINE_LINE = /standby \+ .*-> standby|active \+ .*"(tick|renewed)".*-> active/;
 
-/** The counterexample with what happened in it, in order. */
+/** Formats a counterexample: the error, the schedule, and a trace of its events. */
 function describeFailure(schedule: Schedule, defects: Defects, error: unknown): string {
   const traced = new Simulation(schedule, defects, { traced: true });
   traced.run();

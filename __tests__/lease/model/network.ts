@@ -1,9 +1,15 @@
-/** What lies between a contender and Consul: delay, loss, cuts, 500s, requests that take effect twice, late, or without an answer. */
+/**
+ * Models the network between a contender and Consul: delay, loss, partitions, 500 responses, and requests that take
+ * effect twice, late, or without a response.
+ */
 import type { ConsulResponse, Consul, Request } from "./consul";
 import { Timeline } from "./timeline";
 
 export interface FaultRates {
-  /** Chance of a message to be lost, to be slow, of a request to be answered 500 (half of those take effect), and to arrive twice. */
+  /**
+   * Probability that a message is lost. The other fields are the probabilities of a slow message, a 500 response (half
+   * of those requests still take effect), and a duplicated request.
+   */
   readonly loss: number;
   readonly slow: number;
   readonly errors: number;
@@ -11,9 +17,9 @@ export interface FaultRates {
 }
 
 export const NO_FAULTS: FaultRates = { loss: 0, slow: 0, errors: 0, duplicates: 0 };
-/** Longest way of a message in calm weather, milliseconds. */
+/** Maximum one-way latency of a message without faults. */
 export const MAX_LATENCY_MS = 20;
-/** Longest a slow message takes: longer than a request is waited for. */
+/** Maximum extra latency of a slow message, which exceeds the request timeout. */
 const MAX_SLOW_LATENCY_MS = 6_000;
 
 export type Direction = "both" | "there" | "back";
@@ -21,7 +27,7 @@ export type Direction = "both" | "there" | "back";
 export class Network {
   private cutUntil = { there: 0, back: 0 };
 
-  /** @param calmFrom from then on the weather is calm, and all that is still on its way has arrived */
+  /** @param calmFrom time at which network faults stop, and all delayed messages are delivered */
   constructor(
     private readonly timeline: Timeline,
     private readonly consul: Consul,
@@ -37,7 +43,7 @@ export class Network {
     if (direction !== "there") this.cutUntil.back = Math.max(this.cutUntil.back, until);
   }
 
-  /** @param answered may never be called */
+  /** @param answered receives the response; not called if the request or the response is lost */
   send(request: Request, answered: (answer: ConsulResponse) => void): void {
     const deliver = (back: (answer: ConsulResponse) => void) =>
       this.transmit("there", () => {

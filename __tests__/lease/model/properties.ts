@@ -1,4 +1,4 @@
-/** What must hold for a schedule; each property runs the schedule and returns what it violated. */
+/** The properties that the protocol must satisfy. Each one runs a schedule, and returns the violations. */
 import fc from "fast-check";
 import type { Owner } from "./consul";
 import { NO_FAULTS, MAX_LATENCY_MS, type FaultRates } from "./network";
@@ -38,23 +38,38 @@ const scheduleWith = (
 const nomad = contender(fc.constant("nomad")).map((traits) => ({ ...traits, arrivesAt: 0, cannotStart: false }));
 const legacy = contender(fc.constant("legacy")).map((traits) => ({ ...traits, arrivesAt: 0, cannotStart: false }));
 const seed = fc.integer({ min: 0, max: 2 ** 31 });
-/** A moment at which the lease has long been held, so no two faults of these schedules meet. */
+/** A fault time long after the lease was first acquired, so that the fault does not coincide with the startup. */
 const settledTime = fc.integer({ min: 15_000, max: 20_000 });
 
-/** From one child's death to the next one's start: its end is verified, the lock released. The standby looks, makes a session, takes the lock. */
+/**
+ * Maximum time from one worker's death to the next one's start. The holder confirms the death and releases the lock;
+ * the standby polls, creates a session and acquires the lock.
+ */
 export const HAND_OVER_MS = KILL_MS + TIMING.renewEveryMs + TICK_MS + 10 * MAX_LATENCY_MS;
-/** An interruption that no child notices: the last renewal before it may be one period old, the first after it comes one period later. */
+/**
+ * Longest outage that must not affect the worker. The last renewal before it may be one interval old, and the first
+ * after it may come one interval later.
+ */
 export const TOLERATED_OUTAGE_MS = TIMING.terminateAfterMs - 2 * (TIMING.renewEveryMs + TICK_MS) - 8 * MAX_LATENCY_MS;
-/** From Consul's return to a running child, if the contender that held the lock lives: its last request must time out first. */
+/**
+ * Maximum time from Consul's recovery to a running worker, if the lock's holder is alive. Its last request must time
+ * out first.
+ */
 export const RESTART_AFTER_OUTAGE_MS = TIMING.requestTimeoutMs + 2 * (TIMING.renewEveryMs + TICK_MS) + FEW_RENEWALS_MS;
-/** Two run this long when the lease key is deleted and nothing else goes wrong: until the holder looks, and has killed. */
+/**
+ * Maximum overlap of two workers if the only fault is a deleted lease key: until the holder notices, and kills its
+ * worker.
+ */
 export const DELETED_KEY_OVERLAP_MS = TIMING.renewEveryMs + TICK_MS + 4 * MAX_LATENCY_MS + KILL_MS;
 
 export const PROPERTIES = {
-  /** Never two, only under its owner, one again soon after the last fault, exit codes: under every fault except a deleted lease key. */
+  /**
+   * Under every fault except a deleted lease key: workers never overlap, run only for the current owner, restart soon
+   * after the last fault, and yield the right exit codes.
+   */
   always: { schedules: schedules(), violations: allViolations },
 
-  /** Without any lock-delay, but with sessions that end by their TTL alone: each of the two guards is enough. */
+  /** Session expiry alone prevents overlaps: no lock-delay is needed if sessions end only by their TTL. */
   expiryAlone: {
     schedules: schedules(
       cut.map((fault) => ({ ...fault, endsSession: false })),
@@ -65,7 +80,7 @@ export const PROPERTIES = {
     violations: allViolations,
   },
 
-  /** The lease key deleted at any time: two run no longer than until the deadline of the one that held it. */
+  /** If the lease key is deleted at any time, two workers overlap at most until the previous holder's deadline. */
   deletions: {
     schedules: schedules(deleteKey, deleteKey, cut, election, stop),
     violations: (simulation) => {
@@ -93,7 +108,10 @@ export const PROPERTIES = {
     },
   },
 
-  /** A machine stopped by its host until another worker runs, unseen by its clocks. Consul's first answer reveals the stop, or without one the deadline. */
+  /**
+   * A hypervisor pauses a machine and its clocks until another worker runs. The overlap ends with Consul's first
+   * response or, without a response, at the deadline.
+   */
   unseenPause: {
     schedules: fc
       .tuple(
@@ -123,7 +141,7 @@ export const PROPERTIES = {
     },
   },
 
-  /** One is stopped, or the owner changes, while another stands by: no lock-delay is waited for. */
+  /** When the holder is stopped or the owner changes, a standby takes over without waiting for a lock-delay. */
   handOver: {
     schedules: fc
       .tuple(nomad, nomad, legacy, settledTime, fc.boolean(), seed)
@@ -149,7 +167,7 @@ export const PROPERTIES = {
     },
   },
 
-  /** The child does not notice a short interruption of any kind. */
+  /** A short outage of any kind does not affect the worker. */
   unnoticed: {
     schedules: fc
       .tuple(
@@ -182,7 +200,10 @@ export const PROPERTIES = {
     },
   },
 
-  /** Consul gone for longer than the deadline and back: the holder releases the lock at once, and no contender waits for its session's end. */
+  /**
+   * When Consul recovers from an outage longer than the deadline, the holder releases the lock at once, so no contender
+   * waits for session expiry.
+   */
   returns: {
     schedules: fc
       .tuple(
@@ -215,7 +236,10 @@ export const PROPERTIES = {
     },
   },
 
-  /** A kill that takes far longer than is allowed for, as of a process that waits for a disk. While Consul answers, the lock is kept as long. */
+  /**
+   * If a kill takes far too long, as for a process that is blocked on disk I/O, the lock is held until the kill
+   * completes, provided that Consul is reachable.
+   */
   slowKills: {
     schedules: fc
       .tuple(
@@ -241,7 +265,7 @@ export const PROPERTIES = {
 
 export type PropertyName = keyof typeof PROPERTIES;
 
-/** Throws what the schedule violated, of the given kind. */
+/** Runs a schedule, and throws if it violates the property with a message that matches `kind`. */
 export function assertProperty(name: PropertyName, schedule: Schedule, defects: Defects, kind = /./): void {
   const violations = PROPERTIES[name]
     .violations(new Simulation(schedule, defects))

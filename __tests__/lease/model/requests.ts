@@ -1,4 +1,7 @@
-/** What the wrapper asks of Consul: each effect is answered by exactly one event, a failure when the time of a request is over. */
+/**
+ * Models the wrapper's requests to Consul. Each results in exactly one event, which is a failure if the request times
+ * out.
+ */
 import type { LeaseRequest, Outcome } from "../../../runtime/worker-lease/consul";
 import type { ConsulResponse, Owner, Request } from "./consul";
 import type { Network } from "./network";
@@ -11,7 +14,7 @@ export interface RequestParts {
   readonly timeline: Timeline;
   readonly network: Network;
   readonly timeoutMs: number;
-  /** Planted defect: a renewal is not followed by a consistent read, the owner is taken to be this one. */
+  /** Planted defect: no consistent read follows a renewal, and the owner is assumed to be this value. */
   readonly trustsRenewalsUnder?: Owner;
   clock(): number;
   whenAwake(action: () => void): void;

@@ -1,8 +1,12 @@
-/** Who ran when, and who ran beside whom. */
+/** Records when each worker ran, and when workers overlapped. */
 import type { Contender } from "./contender";
 import { Timeline } from "./timeline";
 
-/** `excused`: all but one of them are what a worker left behind that is dead itself, or a worker without a fence; they were frozen through their deadline, and their wrappers were not back yet. */
+/**
+ * An interval in which several contenders had running processes. It is `excused` if all but one were frozen past their
+ * deadline, had not yet been killed by their wrappers, and were either leftovers of a dead worker or workers without a
+ * fence.
+ */
 export interface Overlap {
   readonly from: number;
   readonly to: number;
@@ -14,7 +18,7 @@ export class RunRecorder {
   running: readonly Contender[] = [];
   readonly overlaps: Overlap[] = [];
   readonly runs: { readonly from: number; to: number; readonly who: Contender }[] = [];
-  /** Whose worker itself runs. */
+  /** Contenders whose worker's main process is running. */
   private trading: readonly Contender[] = [];
   private since = 0;
 
@@ -25,7 +29,7 @@ export class RunRecorder {
     private readonly log: (what: () => string) => void,
   ) {}
 
-  /** To be called whenever a child may have begun or ceased to run. */
+  /** Updates the records. Must be called whenever a worker may have started or stopped running. */
   record(): void {
     const { now } = this.timeline;
     const trading = this.trading;

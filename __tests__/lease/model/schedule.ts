@@ -1,4 +1,4 @@
-/** Schedules: who contends, in which weather, and what goes wrong when. */
+/** Generates random schedules, each with its contenders, network fault rates and timed faults. */
 import fc from "fast-check";
 import type { Effect } from "../../../runtime/worker-lease/protocol";
 import type { Owner } from "./consul";
@@ -6,16 +6,18 @@ import type { ContenderSettings } from "./contender";
 import { MAX_LATENCY_MS, type Direction, type FaultRates } from "./network";
 import { DRIFT, KILL_MS } from "./timing";
 
-/** Faults happen before, and are over by then; what follows is calm. */
+/** Simulated time by which all faults have ended. */
 export const FAULTS_END_MS = 60_000;
 
 /**
- * `who`: a contender's number; the runner, where there is one, for 0.
- * `endsSession`: what befalls the contender ends the session that holds the lock as well, as when its node's agent leaves or an operator cleans up.
+ * A fault at time `at`.
+ * `who` is a contender's number; 0 selects the running contender, if there is one.
+ * `endsSession` also invalidates the session that holds the lock, as when its node's agent leaves or an operator
+ * destroys it.
  */
 export type Fault = { readonly at: number } & (
   | ({ readonly type: "pause"; readonly who: number } & Pause)
-  /** `afterMs` after the protocol next says `effect`; 0: before it is done. */
+  /** Pauses `afterMs` after the protocol next returns `effect`; with 0, before the effect is performed. */
   | ({
       readonly type: "pause-on";
       readonly who: number;
@@ -44,12 +46,12 @@ export type Fault = { readonly at: number } & (
   | { readonly type: "child-exit"; readonly who: number; readonly code: number }
 );
 
-/** A machine that stands still, and whose network is back `offlineMs` after it. */
+/** Freezes a machine for `forMs`. Its network returns `offlineMs` after it resumes. */
 export interface Pause {
   readonly forMs: number;
   readonly offlineMs: number;
   readonly endsSession: boolean;
-  /** No clock of the machine counts the time, as in a virtual machine that its host stopped. */
+  /** Whether the machine's clocks also stop, as in a virtual machine that its hypervisor pauses. */
   readonly clockStops?: boolean;
 }
 
@@ -107,7 +109,7 @@ const effect = fc.oneof(
     weight: 1,
   },
 );
-/** Four ways of a message are what a renewal takes. */
+/** Delay from an effect to a fault. It falls within a renewal, which takes four one-way messages. */
 const afterMs = fc.oneof(
   { arbitrary: fc.constant(0), weight: 1 },
   { arbitrary: fc.integer({ min: 1, max: 3 * MAX_LATENCY_MS }), weight: 2 },
@@ -123,7 +125,9 @@ export const cut = fc.record({
 });
 const endSession = fc.record({ at, type: faultType("end-session") });
 export const deleteKey = fc.record({ at, type: faultType("delete-key") });
-/** Up to 12 s without a leader; the deposed one answers for its raft leader lease, 0.5 s times a multiplier of 5. */
+/**
+ * An election of up to 12 s. The deposed leader responds during its Raft leader lease: 0.5 s times a multiplier of 5.
+ */
 export const election = fc.record({
   at,
   type: faultType("election"),
@@ -133,7 +137,7 @@ export const election = fc.record({
 });
 const serversAway = fc.record({ at, type: faultType("servers-away"), forMs: longDuration });
 export const ownerChange = fc.record({ at, type: faultType("owner"), to: owner });
-/** While a contender asks for the lease, or has just got it. */
+/** An owner change while a contender is acquiring the lease, or has just acquired it. */
 const ownerChangeOn = fc.record({
   at,
   type: faultType("owner-on"),
@@ -147,7 +151,7 @@ const crash = fc.record({ at, type: faultType("crash"), who });
 export const childExit = fc.record({ at, type: faultType("child-exit"), who, code: fc.constantFrom(0, 1, 137) });
 
 const faultList = (...of: fc.Arbitrary<Fault>[]) => fc.array(fc.oneof(...of), { maxLength: 8 });
-/** Of every kind but the deletion of the key; in every other schedule it is above all the machines that stand still. */
+/** Lists of faults of every kind except key deletion. Half of the lists consist mostly of machine pauses. */
 const anyFaults = fc.oneof(
   {
     arbitrary: faultList(
@@ -168,7 +172,7 @@ const anyFaults = fc.oneof(
   { arbitrary: faultList(pause, pauseOn, pauseOn, pauseOn, endSession), weight: 1 },
 );
 
-/** Two to four contenders, of which the first is Nomad's; up to eight faults of those given. */
+/** Generates schedules with two to four contenders, the first of them Nomad's, and up to eight of the given faults. */
 export const schedules = (...of: fc.Arbitrary<Fault>[]): fc.Arbitrary<Schedule> =>
   fc.record({
     seed: fc.integer({ min: 0, max: 2 ** 31 }),

@@ -1,4 +1,4 @@
-/** Runs one schedule and says what it violated. */
+/** Runs one schedule, and collects its violations. */
 import type { Child } from "./child";
 import { Consul, type Owner } from "./consul";
 import { Contender, type ContenderSettings, type FenceKind } from "./contender";
@@ -9,14 +9,23 @@ import { RunRecorder } from "./run-recorder";
 import { Timeline, seededRandom } from "./timeline";
 import { DRIFT, RESUME_MS, TICK_MS, TIMING } from "./timing";
 
-/** A few renewals: to see that the lease is free, to take it, and to be refused once while the lock-delay ends. */
+/**
+ * A few renewal intervals: enough to see that the lease is free, be refused once as the lock-delay ends, and acquire
+ * it.
+ */
 export const FEW_RENEWALS_MS = 4 * (TIMING.renewEveryMs + TICK_MS) + 10 * MAX_LATENCY_MS;
-/** After the last fault: an unrenewed session ends, its lock-delay passes, a contender takes the lease; or the other side's child is drained. */
+/**
+ * Maximum time from the last fault to a running worker. It covers session expiry and the lock-delay, or draining the
+ * other owner's worker, and then the acquisition.
+ */
 export const RECOVERY_MS =
   Math.max(2 * TIMING.ttlMs + TIMING.lockDelayMs, TIMING.stopGraceMs + TIMING.deadAfterMs) +
   TIMING.requestTimeoutMs +
   FEW_RENEWALS_MS;
-/** A child outlives the change of the owner key by this at most. Its wrapper hears of the change before its deadline, then grants the grace of a stop. */
+/**
+ * Maximum time for which a worker outlives an owner change. Its wrapper sees the change before its deadline, and then
+ * allows the stop's grace period.
+ */
 export const OWNER_CHANGE_STOP_MS =
   TIMING.killAfterMs + TIMING.stopGraceMs + (TIMING.deadAfterMs - TIMING.killAfterMs) + TICK_MS;
 
@@ -25,7 +34,11 @@ export interface Defects {
   readonly lockDelayMs?: number;
   readonly ignoresIndex?: boolean;
   readonly trustsRenewals?: boolean;
-  /** "none": set so, and what the worker does before its wrapper wakes is excused; "broken": not set so. @default "works" */
+  /**
+   * "none" disables the fence, and excuses a worker that resumes before its wrapper. "broken" disables it without that
+   * excuse.
+   * @default "works"
+   */
   readonly fence?: FenceKind;
 }
 
@@ -37,7 +50,7 @@ export class Simulation {
   readonly violations: string[] = [];
   readonly recorder: RunRecorder;
   readonly deletedAt: number[] = [];
-  /** When Consul had a leader again. */
+  /** Times at which Consul regained a leader. */
   readonly returnedAt: number[] = [];
   readonly lines: string[] = [];
   private ownerChanges = 0;
@@ -99,7 +112,9 @@ export class Simulation {
     );
   }
 
-  /** Everything to the end: faults, recovery, and a while in which nothing may happen any more. */
+  /**
+   * Runs the entire schedule: the faults, the recovery, and a final period in which the worker must run undisturbed.
+   */
   run(): this {
     this.timeline.run(this.calmFrom);
     this.log(() => "calm from here");
@@ -126,7 +141,7 @@ export class Simulation {
     return this;
   }
 
-  /** Starts a contender for the owner's side where there is none left, as Nomad and systemd do. */
+  /** Starts a contender for the current owner if none is left, as Nomad and systemd do. */
   private supervise(): void {
     const { owner } = this.consul;
     if (
@@ -197,7 +212,8 @@ export class Simulation {
     if (ms <= 0) return;
     contender.pause(ms, clockStops);
     this.timeline.after(ms, () => this.networks[this.contenders.indexOf(contender)].cut(offlineMs, "both"));
-    // What it asked before may still be answered, to be read when it is awake again.
+    // End the session slightly later, so that requests in flight still succeed. The wrapper reads the responses when it
+    // resumes.
     if (endsSession)
       this.timeline.at(Math.min(this.timeline.now + 4 * MAX_LATENCY_MS, this.calmFrom), () => this.consul.endHolder());
   }
@@ -218,7 +234,7 @@ export class Simulation {
     const { generation, frozenTotal } = child;
     this.timeline.after(ms, () => {
       if (!child.alive || child.generation !== generation || this.ownerChanges !== ownerChanges) return;
-      // What it was frozen for is not counted, and each pause may end with the child awake before its wrapper.
+      // Frozen time does not count, and after each pause the worker may resume before its wrapper.
       if (child.frozenTotal > frozenTotal) this.watchDrain(name, child, child.frozenTotal - frozenTotal + RESUME_MS);
       else this.violations.push(`${this.at()} the child of ${name} outlived its owner key by ${Math.round(ms)} ms`);
     });

@@ -1,4 +1,6 @@
-/** Simulated time: actions in the order of their times, and of their making where those are equal. */
+/**
+ * An action scheduled in simulated time. Actions run in time order, and in insertion order if their times are equal.
+ */
 interface Entry {
   readonly at: number;
   readonly order: number;
@@ -52,7 +54,10 @@ export class Timeline {
   }
 }
 
-/** Numbers in [0, 1) that follow from the seed and the stream's number alone: a schedule with a fault less keeps the luck of the others. */
+/**
+ * Returns a generator of numbers in [0, 1) that depends only on the seed and the stream number, so that removing a
+ * fault from a schedule does not change the other streams.
+ */
 export function seededRandom(seed: number, stream: number): () => number {
   let a = (seed ^ Math.imul(stream + 1, 0x9e3779b1)) >>> 0;
   return () => {

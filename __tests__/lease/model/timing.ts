@@ -1,4 +1,4 @@
-/** The timings the model runs with, in milliseconds: production's, and what the model assumes of the machine. */
+/** The model's durations in milliseconds: production's settings, and assumptions about the machine. */
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 
@@ -15,13 +15,19 @@ export const TIMING = {
   stopGraceMs: lease.stopGrace.milliseconds,
 } as const;
 
-/** How often the wrapper looks at its clock; the real one does twice as often. */
+/** Interval between the modelled wrapper's deadline checks. The real program checks twice as often. */
 export const TICK_MS = 200;
-/** The kernel's timer runs out so long after killAfter at most (runtime/worker-lease/fence.mjs). */
+/** Maximum delay of the fence's timer after killAfter (see runtime/worker-lease/fence.ts). */
 export const FENCE_ROUNDING_MS = 20;
-/** After a pause of the whole machine what the worker started may run this long before the wrapper does; the drill measures it. */
+/**
+ * How long the worker's processes may run before the wrapper does when a paused machine resumes. The drill measures
+ * this.
+ */
 export const RESUME_MS = 250;
-/** From the decision to kill until everything is known dead: what a late decision leaves of the time between killAfter and deadAfter. */
+/**
+ * Maximum time from the decision to kill until all processes are confirmed dead: the time between killAfter and
+ * deadAfter, minus the delay of a late decision.
+ */
 export const KILL_MS = TIMING.deadAfterMs - TIMING.killAfterMs - Math.max(TICK_MS, RESUME_MS);
-/** Two clocks of two machines differ by at most this rate. */
+/** Maximum relative difference between the clock rates of two machines. */
 export const DRIFT = 0.001;

@@ -1,7 +1,9 @@
 import { readFileSync } from "node:fs";
 import { suspendAwareClock, estimatedBootClock } from "../../../runtime/worker-lease/clock";
 
-/** A machine whose two clocks are set by hand, in milliseconds; the time since boot has hundredths of a second. */
+/**
+ * Returns a suspend-aware clock on fake sources that the test advances. The fake boot clock has a resolution of 10 ms.
+ */
 function machine(boot = true) {
   let monotonic = 5_000;
   let suspended = 70_000;

@@ -1,7 +1,7 @@
 /**
- * Consul as the lease sees it, over real HTTP: sessions that end at twice their TTL,
- * lock-delay, transactions, tokens, an election; the answers' forms are those of
- * Consul 1.21 (lease-consul.programs.test.ts asks the real one the same questions).
+ * A test double of Consul over real HTTP, with sessions that expire at twice their TTL, lock-delay, transactions,
+ * tokens and elections. Responses have the format of Consul 1.21; consul.programs.test.ts runs the same requests
+ * against the real Consul.
  */
 import { randomUUID } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
@@ -17,7 +17,7 @@ export interface Request {
   readonly body: string;
   readonly connection: Socket;
 }
-/** What one endpoint does with a request instead of answering it, or before it does. */
+/** A fault that an endpoint injects into a request: a fixed response, no response, a broken connection, or a delay. */
 export type Fault =
   { readonly status: number; readonly body?: string } | "silent" | "break" | { readonly delayMs: number };
 type Answer = { readonly status: number; readonly body: unknown };
@@ -43,14 +43,14 @@ interface Operation {
 
 const milliseconds = (text: string): number => Number(/^(\d+)ms$/.exec(text)?.[1] ?? NaN);
 
-/** The servers' common state; `speed`: how much faster than real its TTLs and lock-delays run. */
+/** The state that all endpoints share. TTLs and lock-delays elapse `speed` times faster than real time. */
 export class ConsulDouble {
   readonly sessions = new Map<string, Session>();
   readonly tokens = new Set(["token-of-the-test"]);
-  /** Tokens that may do nothing. */
+  /** Valid tokens that have no permissions. */
   readonly tokensWithoutRights = new Set<string>();
   readonly nodes = new Set(["server-1"]);
-  /** Every change of the lease's holder, for the tests to compare with who ran. */
+  /** Every change of the lease's holder, for comparison with the workers' runs. */
   readonly holders: { readonly at: number; readonly session: string | undefined; readonly how: string }[] = [];
   leaderless = false;
   private readonly entries = new Map<string, Entry>();
@@ -83,7 +83,7 @@ export class ConsulDouble {
     if (key === LEASE_KEY) this.holders.push({ at: performance.now(), session: undefined, how: "deleted" });
   }
 
-  /** Session that holds the lease. */
+  /** Returns the ID of the session that holds the lease. */
   holder(): string | undefined {
     this.expire();
     return this.entries.get(LEASE_KEY)?.session;
@@ -93,13 +93,16 @@ export class ConsulDouble {
     return Buffer.from(this.entries.get(LEASE_KEY)?.value ?? "", "base64").toString();
   }
 
-  /** A new leader counts every session's time from the beginning. */
+  /** Ends a period without a leader. The new leader restarts every session's TTL. */
   electLeader(): void {
     this.leaderless = false;
     for (const session of this.sessions.values()) session.endsAt = performance.now() + (2 * session.ttlMs) / this.speed;
   }
 
-  /** @param how told in `holders` */
+  /**
+   * Invalidates a session, and starts the lock-delay of its locks.
+   * @param how the cause to record in `holders`
+   */
   end(id: string, how: string): void {
     const session = this.sessions.get(id);
     if (!session) return;
@@ -217,7 +220,7 @@ export class ConsulDouble {
   }
 }
 
-/** One agent or server; each has faults of its own. */
+/** A fake Consul agent or server, with its own injected faults. */
 export class Endpoint {
   readonly requests: Request[] = [];
   fault: ((request: Request) => Fault | undefined) | undefined;
@@ -237,7 +240,7 @@ export class Endpoint {
     this.server = server;
   }
 
-  /** Connections are refused until it is opened again. */
+  /** Refuses connections until `open` is called again. */
   async refuse(): Promise<void> {
     const { server } = this;
     this.server = undefined;
@@ -267,7 +270,7 @@ export class Endpoint {
       if (fault === "break") return res.destroy();
       if (fault && "status" in fault) return send({ status: fault.status, body: fault.body ?? "" });
       if (!fault) return send(this.answer(request));
-      // Late, but done when it came, as by an agent whose answer is slow.
+      // The request takes effect immediately; only its response is delayed.
       const answer = this.answer(request);
       setTimeout(() => send(answer), fault.delayMs);
     });

@@ -1,11 +1,11 @@
-/** The bundled program against a real Consul with ACLs: what the double claims is so. */
+/** Runs the bundled program against a real Consul with ACLs, to confirm the behaviour that the test double assumes. */
 import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { OWNER_KEY } from "./consul-double";
 import { TIMING } from "./program";
 import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./real-consul";
 import { pause, FAST_TIMING, Testbed, until, type Wrapper } from "./wrapper";
 
-/** A look in standby, three requests, and the start of a worker on a busy machine. */
+/** Time allowed for a hand-over: one standby poll, three requests, and a worker's start on a busy machine. */
 const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
 
 (CONSUL_SKIP_REASON ? describe.skip : describe)(`against a real Consul${CONSUL_SKIP_REASON}`, () => {
@@ -71,7 +71,7 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
         const [first, second] = testbed.runs();
         expect(second.first - first.last).toBeGreaterThan(3_000);
         expect(second.first - first.last).toBeLessThan(4_000 + HAND_OVER_MS);
-        // Refused while it lasts, each time with Consul's own reason.
+        // During the lock-delay, each refusal is logged with Consul's reason.
         expect(a.output).toContain("due to lock delay");
       });
 

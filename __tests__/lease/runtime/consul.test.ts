@@ -1,4 +1,4 @@
-/** Each effect of the protocol is answered by one event, which claims no more than Consul said. */
+/** Tests that each protocol request results in one event, which claims no more than Consul's response proves. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -42,7 +42,7 @@ function expectType<Type extends Outcome["type"]>(type: Type, outcome: Outcome) 
   return outcome as Extract<Outcome, { type: Type }>;
 }
 
-/** Takes the lease; the session that holds it. */
+/** Acquires the lease, and returns the session's ID. */
 async function acquireLease(leaseClient: ReturnType<typeof client>["leaseClient"]): Promise<string> {
   const { ownerIndex } = expectType("observed", await leaseClient.perform({ type: "observe" }));
   const { session } = expectType("session-created", await leaseClient.perform({ type: "create-session" }));
@@ -147,7 +147,7 @@ describe("a renewal is", () => {
     const session = await acquireLease(leaseClient);
     for (const half of ["renew", "txn"]) {
       agent.fault = ({ path }) => (path.includes(half) ? fault() : undefined);
-      // What a renewal itself answers with beside 200 is not looked at.
+      // The body of a renewal's 200 response is ignored.
       const readsOn = half === "renew" && JSON.stringify(fault()).includes("200");
       expect(await leaseClient.perform({ type: "renew", session })).toMatchObject({
         type: readsOn ? "renewed" : "renew-failed",

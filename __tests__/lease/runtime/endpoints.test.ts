@@ -1,4 +1,4 @@
-/** Who is asked, when, and what becomes of those that do not answer. */
+/** Tests the order in which Consul endpoints are tried, and the failover from endpoints that do not respond. */
 import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
 import { recordingLog, loadWithDefect, program, type Program } from "./program";
 

@@ -1,4 +1,7 @@
-/** What befalls Consul, its agent, the token and the program itself: who may go on does, and who may not is dead in time. */
+/**
+ * Injects faults into Consul, its agent, the token and the lease program. The worker must survive the tolerable faults,
+ * and otherwise be dead by its deadline.
+ */
 import { spawnSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { join } from "node:path";
@@ -16,9 +19,11 @@ import {
   type WrapperOptions,
 } from "./wrapper";
 
-/** From a deadline to the last tick: the loop's own tick, the kill, and a busy machine. */
+/**
+ * Time allowed from a deadline to the worker's last tick: one loop interval, the kill, and delays on a busy machine.
+ */
 const SLACK_MS = 350;
-/** Longer than a worker may run on without a renewal. */
+/** Longer than a worker may keep running without a renewal. */
 const PAST_DEADLINE_MS = FAST_TIMING.killAfterMs + 1_000;
 
 let consul: ConsulDouble;
@@ -48,7 +53,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
       return w;
     }
 
-    /** One worker, which has been running all the time and still does. */
+    /** Asserts that a single worker has run without interruption, and is still running. */
     async function expectUndisturbed(w: Wrapper): Promise<void> {
       const before = testbed.runs();
       await pause(200);
@@ -142,7 +147,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
     });
 
     describe("the worker is dead before its deadline", () => {
-      /** Everything about the last renewal that Consul answered well, and the last tick after it. */
+      /** Injects a fault, and returns the milliseconds from the fault to the worker's last tick. */
       async function measureRunAfterFault(w: Wrapper, fail: () => void | Promise<void>): Promise<number> {
         const cut = readUptimeMs();
         await fail();
@@ -192,7 +197,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
       const healed = performance.now();
       for (const endpoint of [agent, server]) endpoint.fault = undefined;
       await w.waitForPhase("active", 2);
-      // Not the 3 s to 8 s that its own session and the lock-delay would take.
+      // Waiting for session expiry and the lock-delay would take 3 s to 8 s.
       expect(performance.now() - healed).toBeLessThan(2_000);
       await until(
         () => testbed.runs().length === 2,
@@ -202,7 +207,9 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
     });
 
     describe("nobody reads the log any more", () => {
-      /** Cuts Consul off when the log's pipe is full. @returns how long the worker ran on, in milliseconds */
+      /**
+       * Makes Consul fail while the log's pipe is full, and returns the milliseconds for which the worker kept running.
+       */
       async function measureRunWithFullLog(program?: (text: string) => string): Promise<number> {
         const path = join(testbed.path, "log");
         expect(spawnSync("mkfifo", [path]).status).toBe(0);

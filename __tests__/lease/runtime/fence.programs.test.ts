@@ -1,4 +1,7 @@
-/** The fence in a real worker on Bun: the kernel ends the worker at its deadline, even while the lease program sleeps. */
+/**
+ * Tests the fence in a real Bun worker: the kernel kills the worker at its deadline, even while the lease program is
+ * stopped.
+ */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BUN, describeEachRuntime, describeOnLinux } from "../containment/programs";
@@ -16,7 +19,7 @@ import {
   type WrapperOptions,
 } from "./wrapper";
 
-/** From a deadline to the last tick: the fence's rounding, and a busy machine between a tick's time and its writing. */
+/** Time allowed from a deadline to the worker's last tick: the fence's rounding, and delays on a busy machine. */
 const SLACK_MS = 100;
 const FENCED = { fence: "kernel-timer" } as const;
 
@@ -33,7 +36,10 @@ afterEach(async () => {
   await consul.close();
 });
 
-/** A worker on Bun that ticks every 20 ms or so. @param body runs first */
+/**
+ * Returns the command of a Bun worker that writes a tick about every 20 ms.
+ * @param body code to run at startup, after the first tick
+ */
 function bunWorker(body = ""): string[] {
   const file = join(testbed.path, "worker.mjs");
   writeFileSync(
@@ -76,7 +82,7 @@ describeWithBun("the fence", "user namespaces", () => {
         readonly fence: string;
         readonly childPid: number;
       };
-    /** Everyone below the program, which stays awake or asleep by itself. */
+    /** Returns the PIDs below the lease program, so that they can be stopped and resumed separately from it. */
     const descendants = (w: Wrapper) => w.processTree().filter((pid) => pid !== w.pid);
 
     test("is armed before the worker's first line", async () => {
@@ -118,7 +124,7 @@ describeWithBun("the fence", "user namespaces", () => {
 
     test("planted: a timer that a stopped program's clock would keep waiting is found out", async () => {
       const w = await running({ program: plantDefect("CLOCK_BOOTTIME = 7", "CLOCK_BOOTTIME = 2") });
-      // CLOCK_PROCESS_CPUTIME_ID stands still with the process.
+      // The planted clock, CLOCK_PROCESS_CPUTIME_ID, does not advance while the process is stopped.
       const frozenAt = readUptimeMs();
       signalAll([w.pid, ...descendants(w)], "SIGSTOP");
       await pause(FAST_TIMING.killAfterMs + 1_000);

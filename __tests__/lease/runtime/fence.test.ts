@@ -1,4 +1,7 @@
-/** The lease program's side of the fence: what is told when, and what becomes of a worker that has none. */
+/**
+ * Tests the lease program's side of the fence: the deadlines that it sends, and its handling of a fence that is never
+ * armed.
+ */
 import { PassThrough } from "node:stream";
 import { Fence } from "../../../runtime/worker-lease/fence";
 import { recordingLog, loadWithDefect, program, type Program } from "./program";

@@ -1,11 +1,14 @@
-/** Two programs, one lease: from what the workers wrote, never two at once, and how long there was none. */
+/**
+ * Runs two lease programs on one lease. The workers' ticks must show no overlap, and only a limited gap between
+ * workers.
+ */
 import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { ConsulDouble, type Endpoint, LEASE_KEY, OWNER_KEY } from "./consul-double";
 import { pause, FAST_TIMING, signalAll, readUptimeMs, SPEED, Testbed, until, type Wrapper } from "./wrapper";
 
-/** A look in standby, three requests, and the start of a worker on a busy machine. */
+/** Time allowed for a hand-over: one standby poll, three requests, and a worker's start on a busy machine. */
 const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_000;
-/** The session's end after the last renewal, at twice its TTL, and the lock-delay. */
+/** Time from the last renewal until a takeover is possible: session expiry at twice the TTL, plus the lock-delay. */
 const TAKE_OVER_MS = (2 * FAST_TIMING.ttlMs + FAST_TIMING.lockDelayMs) / SPEED;
 
 let consul: ConsulDouble;
@@ -21,7 +24,7 @@ afterEach(async () => {
   await consul.close();
 });
 
-/** Between the end of one worker and the start of the next, in milliseconds. */
+/** Returns the milliseconds between the end of each worker and the start of the next. */
 const gaps = () =>
   testbed
     .runs()
@@ -31,7 +34,7 @@ const runsOf = (name: string) => testbed.runs().filter((run) => run.name === nam
 
 describeOnLinux("two of the lease's programs", "user namespaces", () => {
   describeEachRuntime((runtime) => {
-    /** `a` runs, `b` stands by. */
+    /** Starts two lease programs, and waits until `a` is active and `b` is in standby. */
     async function pair({ command }: { command?: string[] } = {}): Promise<{ a: Wrapper; b: Wrapper }> {
       const a = testbed.wrapper({ runtime, endpoints: [agent], name: "a", command });
       await a.waitForPhase("active");
@@ -134,10 +137,10 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       await waitForWorker("b");
       await pause(200);
       const resumed = readUptimeMs();
-      // The worker first: the worst order there is.
+      // Resume the worker before the lease program, which is the worst case.
       signalAll([...family].reverse(), "SIGCONT");
       await a.waitForPhase("standby");
-      // What a frozen machine cannot avoid; the goal is under 250 ms.
+      // A brief run after the resume is unavoidable without a fence. The target is under 250 ms.
       expect(runsOf("a")[0].last - resumed).toBeLessThan(250);
       process.stdout.write(
         `${runtime}: a worker that was paused past its lease ran for ${Math.round(Math.max(0, runsOf("a")[0].last - resumed))} ms after it was resumed\n`,

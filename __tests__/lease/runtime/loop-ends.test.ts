@@ -1,4 +1,4 @@
-/** How the loop ends: told to, by its worker, or by what goes wrong. */
+/** Tests how the loop exits: on a stop signal, when its worker exits, or after an error. */
 import { flushPromises, createLoopFixture } from "./loop-fixture";
 
 afterEach(() => jest.useRealTimers());

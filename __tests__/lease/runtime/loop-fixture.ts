@@ -1,4 +1,4 @@
-/** The loop around the protocol, with a containment and a Consul that do what a test says, and a clock that it sets. */
+/** Runs the real loop and protocol with a fake containment, Consul client and clock that the test controls. */
 import type { LeaseRequest, Outcome } from "../../../runtime/worker-lease/consul";
 import type { StartedWorker } from "../../../runtime/worker-lease/containment";
 import { recordingLog, program, settingsWith, type Program } from "./program";
@@ -17,7 +17,7 @@ export function createLoopFixture(modules: Program = program, { fenced = false }
   const actions: string[] = [];
   const exits: number[] = [];
   const requests: LeaseRequest[] = [];
-  /** By effect: what Consul answers. Without an answer it stays open. */
+  /** Consul's outcome for each request type. Returning undefined leaves the request pending. */
   const answers: Responders = {
     observe: () => ({ type: "observed", owner: "nomad", ownerIndex: 7, holder: null }),
     "create-session": () => ({ type: "session-created", session: "s1", sentAt: at }),
@@ -84,7 +84,7 @@ export function createLoopFixture(modules: Program = program, { fenced = false }
       end(code);
       await flushPromises();
     },
-    /** Time passes for clock and timers alike. */
+    /** Advances both the clock and the timers. */
     advance: async (ms: number) => {
       for (let left = ms; left > 0; left -= 100) {
         at += Math.min(100, left);
@@ -92,7 +92,7 @@ export function createLoopFixture(modules: Program = program, { fenced = false }
         await flushPromises();
       }
     },
-    /** The machine stands still: only the clock, which sees suspends, goes on. */
+    /** Simulates a suspend: advances the suspend-aware clock, but not the timers. */
     suspend: (ms: number) => (at += ms),
     async startUntilActive() {
       loop.run();

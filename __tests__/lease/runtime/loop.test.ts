@@ -1,4 +1,4 @@
-/** The loop around the protocol while it stands by, holds the lease, or sleeps through its deadline. */
+/** Tests the loop in standby, while it holds the lease, and when it is suspended past its deadline. */
 import { loadWithDefect } from "./program";
 import { createLoopFixture } from "./loop-fixture";
 
@@ -46,7 +46,7 @@ test("in standby it wakes once a second; with a lease it looks at the deadline t
   expect(ticks).toBeGreaterThanOrEqual(5);
   expect(ticks).toBeLessThanOrEqual(7);
   answers.observe = free;
-  // From its first moment on: the wait that standby had begun is cut short.
+  // Fast ticks start with the session, because acquiring it cancels standby's longer wait.
   await advance(1_000);
   expect(loop.state.phase).toBe("active");
   ticks = 0;

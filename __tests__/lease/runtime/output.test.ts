@@ -1,4 +1,4 @@
-/** Lines that never wait for their reader, and never show a token. */
+/** Tests that logging never blocks on its reader, and never reveals a token. */
 import { spawn } from "node:child_process";
 import { closeSync, constants, mkdtempSync, openSync, readFileSync, readSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, connect, type Socket } from "node:net";
@@ -15,7 +15,7 @@ const folder = mkdtempSync(join(tmpdir(), "gvfx-output-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** More than a pipe takes: 64 KiB. */
+/** A 1 kB line. The tests write enough of them to exceed a pipe's capacity of 64 KiB. */
 const LINE = "x".repeat(1_000);
 
 describe("a pipe whose reader hangs", () => {
@@ -41,7 +41,7 @@ describe("a pipe whose reader hangs", () => {
 
   test("stops nobody; what fits waits, the rest is dropped and counted, and whole lines arrive in their order", async () => {
     const output = new NonBlockingWriter(writer);
-    // Without /proc a pipe cannot be opened anew, and is written to like a socket.
+    // Without /proc, a pipe cannot be reopened, so it is treated like a socket.
     expect(output.kind).toBe(process.platform === "linux" ? "pipe" : "socket");
     const start = performance.now();
     for (let i = 0; i < 1_000; i += 1) output.writeLine(`${i} ${LINE}`);
@@ -69,7 +69,7 @@ describe("a pipe whose reader hangs", () => {
   test("the worker's own end of it stays as it was: it waits for its reader", async () => {
     const output = new NonBlockingWriter(writer);
     output.writeLine("ours");
-    // A program that shares the open pipe and must write more than it takes.
+    // This child shares the open pipe, and writes more than the pipe's capacity.
     const child = spawn("sh", ["-c", "head -c 100000 /dev/zero && echo done >&2"], {
       stdio: ["ignore", writer, "pipe"],
     });
@@ -107,7 +107,7 @@ test("a socket whose reader hangs stops nobody either", async () => {
     });
     server.listen(join(folder, "socket"));
   });
-  // A program whose standard output is a socket, as systemd's journal gives it.
+  // The child's stdout is a socket, as it is under systemd's journal.
   const client = connect(join(folder, "socket"));
   const there = await accepted;
   await new Promise((resolve) => setImmediate(resolve));

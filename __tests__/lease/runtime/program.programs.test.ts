@@ -1,4 +1,4 @@
-/** The bundled program: command line, start and end of the worker, exit codes, signals, its pages. */
+/** Tests the bundled program's command line, worker lifecycle, exit codes, signals and HTTP endpoints. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { spawnSync } from "node:child_process";
@@ -36,7 +36,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       expect(await w.signal("SIGTERM").ended).toBe(7);
       expect(performance.now() - stopped).toBeLessThan(1_500);
       expect(w.phases()).toEqual(["acquiring", "active", "draining", "killing", "releasing", "destroying", "done"]);
-      // Released first, so no lock-delay follows.
+      // The lock is released before the session is destroyed, so no lock-delay follows.
       expect(consul.holders.map(({ how }) => how)).toEqual(["lock", "unlock"]);
       expect(consul.sessions.size).toBe(0);
       expect(w.output).not.toMatch(/token-of/);

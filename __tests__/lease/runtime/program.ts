@@ -23,13 +23,13 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** A log that keeps its lines. */
+/** Returns a logger, and the array in which it records its entries. */
 export function recordingLog(): { log: Log; lines: LogLine[] } {
   const lines: LogLine[] = [];
   return { lines, log: (level, event, message, fields = {}) => lines.push({ level, event, message, fields }) };
 }
 
-/** Production's times. */
+/** The lease durations that production uses. */
 export const TIMING: Timing = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,

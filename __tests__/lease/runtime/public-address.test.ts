@@ -1,4 +1,4 @@
-/** The lease where the exchange knows the API key by addresses: neither taken nor kept behind another one. */
+/** Tests that the lease is neither acquired nor kept from a public address that is not on the API key's allowlist. */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Outcome } from "../../../runtime/worker-lease/consul";
@@ -32,7 +32,7 @@ function createLease() {
   const { port } = server.address() as AddressInfo;
   const { lines, log } = recordingLog();
   const address = new PublicAddressMonitor(
-    // The first one answers nothing: one of them is enough.
+    // The first lookup service is unreachable. One working service is enough.
     { addresses: [LISTED], askedAt: ["http://127.0.0.1:9", `http://127.0.0.1:${port}/ip`] },
     { now: () => now, log, shutDown: (why) => shutdownReasons.push(why) },
   );
@@ -40,7 +40,10 @@ function createLease() {
   return {
     lines,
     address,
-    /** What the lease is told, once the address is looked at. */
+    /**
+     * Passes `outcome` through the address check after `afterMs`, and returns the outcome that the protocol would
+     * receive.
+     */
     async deliver(outcome: Outcome, afterMs = 0): Promise<Outcome> {
       now += afterMs;
       const lease = withPublicAddressCheck({ perform: async () => outcome }, "nomad", address);
@@ -58,7 +61,7 @@ test("a free lease is seen behind an address that the exchange knows", async () 
   const { deliver, address } = createLease();
   expect(await deliver(FREE)).toEqual(FREE);
   expect([address.address, address.expected]).toEqual([LISTED, true]);
-  // The address service is not asked once a second.
+  // A poll one second later does not query the lookup service again.
   await deliver(FREE, 1_000);
   expect(lookupCount).toBe(1);
 });
@@ -113,7 +116,7 @@ test("who cannot learn the address waits a while, and trades then", async () => 
   expect(await deliver(FREE, 14_000)).toMatchObject({ type: "observe-failed" });
   expect(await deliver(FREE, 2_000)).toEqual(FREE);
   expect(address.expected).toBeNull();
-  // A worker that runs is left alone.
+  // An unknown address does not stop a running worker.
   await deliver(RENEWED, 60_000);
   expect(shutdownReasons).toEqual([]);
 });

@@ -25,7 +25,7 @@ async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-/** One server, in memory, default deny. */
+/** A single in-memory Consul server on loopback, with ACLs that deny by default. */
 export class RealConsul {
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-consul-"));
   url = "";
@@ -75,7 +75,7 @@ export class RealConsul {
     return JSON.parse(text) as T;
   }
 
-  /** A token with the lease's rights, or with none. */
+  /** Creates a token with the given ACL rules, and returns its secret. */
   async createToken(rules: string): Promise<string> {
     const { Name } = await this.json<{ Name: string }>("PUT", "/v1/acl/policy", {
       Name: `lease-${Math.random().toString(36).slice(2)}`,
@@ -89,7 +89,7 @@ export class RealConsul {
     return status === 200 ? (JSON.parse(text) as { Session?: string; LockIndex: number }[])[0] : undefined;
   }
 
-  /** Neither lock nor lock-delay is left for the next test: the key goes before its session. */
+  /** Removes the lock and all sessions for the next test. Deleting the key first avoids a lock-delay. */
   async resetLease(): Promise<void> {
     await this.request("DELETE", `/v1/kv/${LEASE_KEY}`);
     for (const { ID } of await this.json<{ ID: string }[]>("GET", "/v1/session/list"))

@@ -1,4 +1,4 @@
-/** /healthz, /state and /metrics over real HTTP. */
+/** Tests /healthz, /state and /metrics over real HTTP. */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { LeaseLoop } from "../../../runtime/worker-lease/loop";
@@ -17,7 +17,7 @@ afterEach(() =>
 
 const portOf = (server: Server) => (server.address() as AddressInfo).port;
 
-/** The lease held since 4 s, last renewed 1.5 s ago; or standing by. */
+/** Starts the status server for a fake loop that is in standby, or has been active for 4 s and renewed 1.5 s ago. */
 async function startServer({ active, changes = {} }: { active: boolean; changes?: Partial<LeaseSettings> }) {
   const { log, lines } = recordingLog();
   const settings = settingsWith({ address: "127.0.0.1", ...changes });
@@ -41,7 +41,7 @@ async function startServer({ active, changes = {} }: { active: boolean; changes?
   return { get, lines, server };
 }
 
-/** The worker's own metrics. */
+/** Starts a fake metrics endpoint of the worker, and returns its URL. */
 async function serveWorkerMetrics(answer: (respond: (status: number, text: string) => void) => void): Promise<string> {
   const server = createServer((_, res) => answer((status, text) => res.writeHead(status).end(text)));
   open.push(server);
@@ -130,7 +130,7 @@ test("/metrics of a lease that is held, with the worker's own below", async () =
     gvfx_worker_lease_child_metrics_up: 1,
     worker_orders_total: 9,
   });
-  // Every family of ours is introduced, and named once.
+  // Each of the lease program's metric families has exactly one TYPE line.
   expect(text.match(/^# TYPE gvfx_worker_lease_\w+/gm)).toHaveLength(11);
 });
 

@@ -1,4 +1,4 @@
-/** The lease for a worker with stores: taken once they answer, and the runs of the worker before are ended. */
+/** Tests that the lease is acquired only once the data stores respond, and that abandoned ingestion runs are closed. */
 import { createServer as http, type Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import type { LeaseRequest, Outcome } from "../../../runtime/worker-lease/consul";
@@ -41,7 +41,10 @@ afterEach(() => {
   convex.close();
 });
 
-/** The lease for a worker, which answers with what it is asked. */
+/**
+ * Returns the data store checks around a fake lease client, whose polls return `observed` and whose other requests
+ * succeed.
+ */
 function createLease(environment: Record<string, string> = {}, observed: Outcome = FREE) {
   return withDataStoreChecks(
     {
@@ -72,7 +75,7 @@ test("a free lease is seen once Postgres and Convex answer", async () => {
     type: "observe-failed",
     why: expect.stringContaining("Postgres at"),
   });
-  // A store that the worker does not use is not waited for.
+  // The lease does not wait for a store that the worker does not use.
   expect(await observeWith(FREE, { TIMESCALE_MARKET_DATA_ENABLED: "false" })).toEqual(FREE);
   [postgresReply, version] = [READY, 503];
   expect(await observeWith(FREE)).toMatchObject({ type: "observe-failed", why: expect.stringContaining("503") });

@@ -1,4 +1,4 @@
-/** The bundled program as production runs it, around workers that write down when they ran. */
+/** Runs the bundled lease program as production does, with workers that record timestamps (ticks) while they run. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,9 +10,12 @@ import type { Endpoint } from "./consul-double";
 import { settingsWith } from "./program";
 
 export const BUNDLE = bundleFile(join(__dirname, "..", "..", ".."), "worker-lease");
-/** How much faster than production time runs, in the wrapper and in the double of Consul. */
+/** Factor by which the lease program's durations and the Consul double run faster than in production. */
 export const SPEED = 4;
-/** Production's times, that much shorter: the session ends 5 s after its last renewal, its lock-delay is 3 s. TTL and lock-delay are written as they are, and the double divides them. */
+/**
+ * Production's durations, shortened for tests: a session expires 5 s after its last renewal, and its lock-delay is 3 s.
+ * The TTL and lock-delay keep their production values here, because the Consul double divides them by SPEED.
+ */
 export const FAST_TIMING: Timing = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,
@@ -40,20 +43,20 @@ export interface WorkerRun {
 export interface WrapperOptions {
   readonly runtime: string;
   readonly endpoints: readonly Pick<Endpoint, "url">[];
-  /** Of the worker. @default "a" */
+  /** The name that the worker writes in its ticks. @default "a" */
   readonly name?: string;
-  /** @default one that ticks and ends with 7 when asked to */
+  /** The worker's command. @default a script that writes ticks, and exits with 7 on SIGTERM */
   readonly command?: readonly string[];
   readonly settings?: Partial<LeaseSettings>;
-  /** Text of the program. @default the real one */
+  /** Transforms the bundle's text before it runs. @default no change */
   readonly program?: (text: string) => string;
-  /** What stands before the runtime: a namespace, an init. @default nothing */
+  /** Command prefix before the runtime, for a namespace or an init. @default none */
   readonly under?: readonly string[];
-  /** Its standard output. @default a socket that this test reads */
+  /** File descriptor for the lease program's stdout. @default a socket that the test reads */
   readonly stdout?: number;
 }
 
-/** Settings, token, scripts and records of one test. */
+/** One test's lease programs, and a temporary directory with their settings, token, worker scripts and ticks. */
 export class Testbed {
   readonly path = mkdtempSync(join(tmpdir(), "gvfx-lease-"));
   readonly tokenFile = join(this.path, "token");
@@ -68,7 +71,10 @@ export class Testbed {
     writeFileSync(this.tokenFile, text);
   }
 
-  /** A shell script: `body` is done every 20 ms or so, after a tick was written. */
+  /**
+   * Returns the command of a shell worker that runs `before` once, then writes a tick and runs `body` about every 20
+   * ms.
+   */
   worker(body = "", before = ""): string[] {
     const file = join(this.path, `worker-${readdirSync(this.path).length}`);
     writeFileSync(
@@ -85,7 +91,7 @@ export class Testbed {
     return wrapper;
   }
 
-  /** Who ran from when to when, in milliseconds since the boot, in order. */
+  /** Returns each worker's first and last tick, in milliseconds since boot, in start order. */
   runs(): WorkerRun[] {
     const file = join(this.path, "ticks");
     const runs = new Map<string, WorkerRun>();
@@ -97,7 +103,7 @@ export class Testbed {
     return [...runs.values()].sort((a, b) => a.first - b.first);
   }
 
-  /** Names in the order in which they ran; an overlap, by 10 ms or more, is an error. */
+  /** Returns the workers' names in start order. Throws if two workers overlapped by 10 ms or more. */
   assertSequentialRuns(): string[] {
     const runs = this.runs();
     runs.forEach((run, i) => {
@@ -174,7 +180,7 @@ export class Wrapper {
     return this.lines.filter(({ event, from, to }) => event === "phase" && from !== to).map(({ to }) => String(to));
   }
 
-  /** Until it has come to a phase so many times. */
+  /** Waits until the lease program has entered `phase` the given number of times. */
   waitForPhase(phase: string, times = 1): Promise<void> {
     return until(
       () => this.phases().filter((to) => to === phase).length >= times,
@@ -195,7 +201,7 @@ export class Wrapper {
     return { status: answer.status, text: await answer.text() };
   }
 
-  /** It and everyone below it, the lowest last. */
+  /** Returns the PIDs of the spawned process and all of its descendants, parents first. */
   processTree(): number[] {
     const parents = readdirSync("/proc")
       .filter((name) => /^\d+$/.test(name))
@@ -220,7 +226,7 @@ export class Wrapper {
     return found;
   }
 
-  /** PID of the program itself, below what stands before it. */
+  /** Returns the PID of the lease program itself, skipping any command prefix that launches it. */
   program(): number {
     const below = this.processTree().find((pid) =>
       /(^|\/)(node|bun)$/.test(readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")[0]),
@@ -240,7 +246,7 @@ export class Wrapper {
   }
 }
 
-/** In this order; who has ended meanwhile is passed over. */
+/** Signals the processes in the given order, and skips any that have already exited. */
 export function signalAll(pids: readonly number[], name: NodeJS.Signals): void {
   for (const pid of pids) {
     try {
@@ -251,7 +257,10 @@ export function signalAll(pids: readonly number[], name: NodeJS.Signals): void {
   }
 }
 
-/** A defect planted into the program: a text that must be there once, so it never goes stale unseen. */
+/**
+ * Returns a function that plants a defect in the bundle. `text` must occur exactly once, so a stale defect fails its
+ * test.
+ */
 export function plantDefect(text: string, by: string): (program: string) => string {
   return (program) => replaceOnce(program, { text, by }, "the program");
 }
@@ -263,5 +272,5 @@ export async function until(holds: () => boolean, what: () => string, withinMs =
 
 export const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
-/** On the clock that the workers write, in milliseconds. */
+/** Returns the milliseconds since boot, on the same clock as the workers' ticks. */
 export const readUptimeMs = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;
