@@ -1,4 +1,4 @@
-/** The guardian's watch over the backup stream's report, against a double of Nomad's variables. */
+/** Tests the guardian's monitoring of the backup stream's report, against a double of Nomad's variables. */
 import { StreamWatch } from "../../runtime/guardian/backup-stream";
 import { double, NomadVariables, type Double } from "./doubles";
 

@@ -1,4 +1,4 @@
-/** The guardian's watch over the backup: late, in time again, unknown; and what Prometheus reads. */
+/** Tests the guardian's alerts for late, recovered and missing backups, and its backup metrics. */
 import { BackupWatch } from "../../runtime/guardian/backup";
 import { metricsText } from "../../runtime/guardian/metrics";
 import { double, NomadVariables, type Double } from "./doubles";

@@ -1,4 +1,7 @@
-/** Doubles of what the guardian talks to, over real HTTP: API, RL service, Consul KV, Nomad variables, alert receiver. Each records the requests it got. */
+/**
+ * HTTP doubles of the guardian's dependencies: the API, the RL service, Consul KV, Nomad and the alert receiver. Each
+ * double records the requests that it receives.
+ */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../contracts/kv";
@@ -41,7 +44,7 @@ export async function double(
       };
       requests.push(request);
       const given = await answer(request);
-      // Undefined: the connection breaks without an answer.
+      // A handler that returns undefined simulates a connection that closes without a response.
       if (!given) return res.destroy();
       res
         .writeHead(given.status, { "content-type": "application/json", ...given.headers })
@@ -63,16 +66,16 @@ export async function double(
   };
 }
 
-/** Consul's KV with check-and-set, one index over all keys as Raft has it. */
+/** Double of Consul's KV store, with check-and-set. All keys share one modify index, as they do in Raft. */
 export class ConsulKv {
   private index = 100;
   private readonly keys = new Map<string, { value: string; index: number; flags: number }>();
   leaseHeld = true;
   /** Every accepted write, in order. */
   readonly writes: string[] = [];
-  /** Called before a write is looked at: another client may write at that moment. */
+  /** Called before each write is processed, so that a test can simulate a concurrent write by another client. */
   beforeWrite: (key: string) => void = () => undefined;
-  /** Status for every request, or for none. */
+  /** Selects the requests that fail with status 500. If undefined, none fail. */
   outage: ((request: Request) => boolean) | undefined;
 
   constructor(initial: Readonly<Record<string, string>>) {
@@ -117,7 +120,7 @@ export class ConsulKv {
 
 export type Items = Record<string, string>;
 
-/** Nomad's variables, with check-and-set. */
+/** Double of Nomad's variables API, with check-and-set. */
 export class NomadVariables {
   readonly entries = new Map<string, Items>();
   outage = false;
@@ -151,7 +154,10 @@ export interface Allocation {
   TaskStates?: Record<string, { Events: { Type: string; DisplayMessage: string }[] }>;
 }
 
-/** Nomad with one system job on two nodes. A failed allocation stays until the job is evaluated; then only a node that is well gets another. */
+/**
+ * Double of Nomad with one system job on two nodes. A failed allocation is replaced only when the job is evaluated, and
+ * only on a ready, eligible node.
+ */
 export class NomadSystemJob {
   private index = 0;
   readonly job: { ID: string; Type: string; Stop: boolean } | undefined = {
@@ -166,11 +172,11 @@ export class NomadSystemJob {
     ]),
   );
   readonly allocations: Allocation[] = [];
-  /** When each evaluation was asked for. */
+  /** Time of each evaluation request. */
   readonly evaluations: number[] = [];
-  /** What becomes of an allocation that is placed. */
+  /** Client status of newly placed allocations. */
   becomes = "running";
-  /** Status of every answer to this method, instead of what is asked for. */
+  /** Error status to return for every request, by HTTP method. */
   refuses: Readonly<Record<string, number>> = {};
 
   constructor(private readonly now: () => number) {
@@ -195,7 +201,7 @@ export class NomadSystemJob {
     return this.allocations.filter(({ NodeID }) => NodeID === node).sort((a, b) => b.CreateIndex - a.CreateIndex)[0];
   }
 
-  /** An hour after an allocation has ended, Nomad knows nothing of it. */
+  /** Removes a node's allocations, as Nomad's garbage collection does an hour after they end. */
   collect(node: string): void {
     this.allocations.splice(0, Infinity, ...this.allocations.filter(({ NodeID }) => NodeID !== node));
   }
@@ -237,8 +243,8 @@ export class NomadSystemJob {
 }
 
 /**
- * Nomad with one service job of two copies. What belongs to a failed deployment is not tried again; a version that is as the
- * present one is no new version, unless the present one is tagged.
+ * Double of Nomad with one service job of two replicas. A failed deployment is never retried. Reverting to an identical
+ * specification creates no new version, unless the current version is tagged.
  */
 export class NomadServiceJob {
   stopped = false;
@@ -249,7 +255,7 @@ export class NomadServiceJob {
     { ID: "server-1", Name: "server-1", Status: "ready", SchedulingEligibility: "eligible", Drain: false },
     { ID: "server-2", Name: "server-2", Status: "ready", SchedulingEligibility: "eligible", Drain: false },
   ];
-  /** Whether a copy that is placed gets healthy. */
+  /** Whether newly placed allocations become healthy. */
   healthy = true;
   readonly asked: string[] = [];
   private index = 0;
@@ -272,7 +278,7 @@ export class NomadServiceJob {
       });
   }
 
-  /** Another version is registered, by a deploy or a revert. */
+  /** Registers a new job version, as a deploy or a revert does. */
   register(spec: string): void {
     const Version = this.versions[0].Version + 1;
     this.allocations = this.allocations.map((it) => ({ ...it, DesiredStatus: "stop", ClientStatus: "complete" }));
@@ -339,13 +345,13 @@ export class NomadServiceJob {
   };
 }
 
-/** The app's API as the guardian asks it; its store can fail the way the app's does: 200 and nothing in it. */
+/** Double of the app's API. Like the real API, it returns status 200 with empty results when its store fails. */
 export class Api {
   ill = false;
   storeFails = false;
   runs: object[] = [];
   retries: object[] = [];
-  /** Times of the data source monitor's passes; each request for the status takes one. */
+  /** Timestamps of the data source monitor's passes. Each status request consumes one. */
   monitorPasses: number[] = [];
 
   answer = (request: Request): Answer => {

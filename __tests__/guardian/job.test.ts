@@ -46,7 +46,7 @@ test("delivers the whole program, unchanged by Nomad's templates and Terraform's
   expect(text).not.toContain("{{");
   const json = renderJobJson(guardianJob(environment, pinned));
   expect(unescapeTemplates(escapeTemplates(json))).toBe(json);
-  // What Terraform would read as an escape already, and take a character away from.
+  // Terraform would treat these sequences as escapes and remove a character from them.
   expect(json).not.toMatch(/\$\$\{|%%\{/);
   expect(template("local/settings.json").EmbeddedTmpl).not.toContain("{{");
 });

@@ -52,7 +52,7 @@ test("an entry is a variable of its own, created by check-and-set in its namespa
       "gvfx",
       TOKENS.NOMAD_TOKEN,
     ]);
-  // What Nomad takes as a variable's path.
+  // Nomad accepts only variable paths that match this pattern.
   for (const path of variables.entries.keys()) expect(path).toMatch(/^[a-zA-Z0-9-_~/]{1,128}$/);
 });
 

@@ -1,4 +1,4 @@
-/** The whole program as the job starts it, under each runtime that is here, among doubles. */
+/** Runs the guardian's bundle as its job does, against doubles, under Node and (if installed) Bun. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,10 @@ const RUNTIMES = [
 ] as const;
 const isHere = (command: string) => spawnSync(command, ["--version"]).status === 0;
 
-/** A window of two seconds and a round every 100 ms: quick, and still twenty rounds a window. */
+/**
+ * Builds a trigger with a two-second window. With a round every 100 ms, tests are fast and a window still has twenty
+ * rounds.
+ */
 const trigger = (threshold: number, minimumSamples: number) => ({
   windowMs: 2_000,
   threshold,
@@ -128,7 +131,7 @@ class Stage {
     return fetch(`${this.metricsUrl}${path}`, { method }).then((answer) => answer.text());
   }
 
-  /** Waits for what `seen` looks for, at most 15 s. */
+  /** Polls `seen` for up to 15 s, and returns its first truthy result. */
   async until<T>(
     what: string,
     seen: () => T | undefined | false | "" | Promise<T | undefined | false | "">,
@@ -202,7 +205,8 @@ for (const [runtime, command] of RUNTIMES) {
       });
       expect(scene.alerts.find((alert) => alert.kind === "rollback")?.summary).toContain("Start the legacy worker now");
 
-      // Traffic is at legacy now: what answers is not Nomad's, so there is no verdict about it, and nothing more to do.
+      // Traffic now goes to legacy, so probes no longer measure Nomad's services. The verdict becomes inconclusive, and
+      // the guardian takes no further action.
       await scene.verdict("apiErrorRatio", "inconclusive");
       expect(scene.kv.writes).toHaveLength(2);
       expect(await scene.get("/metrics")).toContain('switches{worker_owner="nobody",traffic="legacy"} 1');
@@ -225,7 +229,8 @@ for (const [runtime, command] of RUNTIMES) {
       scene = stage("nomad", "nomad");
       await scene.start(command, "advise");
       await scene.verdict("duplicateIngestionRuns", "pass");
-      // Two workers' monitors, each every 300 s; repeated, since more than one reader takes from the list.
+      // Passes of two workers' monitors, each with a 300 s interval. Each timestamp is repeated because several checks
+      // consume the list.
       scene.api.monitorPasses = [0, 100, 300, 400, 600, 700].flatMap((seconds) => Array(8).fill(seconds * 1_000));
       await scene.verdict("duplicateIngestionRuns", "fail");
       await scene.until("the alert", () =>
@@ -238,7 +243,7 @@ for (const [runtime, command] of RUNTIMES) {
           .of("verdict")
           .some((entry) => entry.trigger === "duplicateIngestionRuns" && entry.verdict === "fail"),
       );
-      // In both modes trading ends, which here nobody can do.
+      // The guardian halts trading in both modes. Here the attempt fails, because the API double has no kill switch.
       await scene.until("the alert of two workers", () =>
         scene.alerts.some(({ kind, summary }) => kind === "one-worker" && summary.includes("could not be halted")),
       );

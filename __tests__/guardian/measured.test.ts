@@ -1,4 +1,4 @@
-/** What Prometheus posts, as its own notifier writes it, and what the operator is told. */
+/** Tests how alerts in the format of Prometheus's notifier are forwarded to the operator. */
 import { Readable } from "node:stream";
 import type { IncomingMessage } from "node:http";
 import { MeasuredAlerts } from "../../runtime/guardian/measured";
@@ -21,7 +21,7 @@ beforeEach(() => {
   );
 });
 const post = (text: string): Promise<number> => alerts.take(Readable.from([text]) as unknown as IncomingMessage);
-/** Prometheus gives an alert four times as long as it takes to send it again. */
+/** Posts a firing alert. Prometheus sets `endsAt` four resend intervals ahead. */
 const fires = () =>
   post(JSON.stringify([{ ...NODE_AWAY, startsAt: new Date(START), endsAt: new Date(now + 240_000) }]));
 const isOver = () => post(JSON.stringify([{ ...NODE_AWAY, startsAt: new Date(START), endsAt: new Date(now) }]));

@@ -1,4 +1,7 @@
-/** A second worker is detected by the passes of the app's data source monitor, and one worker never is. */
+/**
+ * Tests that the passes of the app's data source monitor reveal a second worker, without false positives for a single
+ * worker.
+ */
 import fc from "fast-check";
 import { monitorSources, sourceStatuses } from "../../lab/doubles/backend/sources";
 import { MonitorPasses } from "../../runtime/guardian/monitor-passes";
@@ -9,11 +12,11 @@ import { double } from "./doubles";
 const WINDOW_MS = 600_000;
 const iso = (seconds: number): string => new Date(seconds * 1_000).toISOString();
 
-/** Seconds at which a worker's timer fires. */
+/** Returns the times, in seconds, at which a worker's timer fires. */
 const timer = (start: number, end: number, interval = 300): number[] =>
   Array.from({ length: Math.floor((end - start) / interval) }, (_, index) => start + (index + 1) * interval);
 
-/** Polls every ten seconds for two hours. @returns the seconds at which two workers were reported */
+/** Polls every ten seconds for two hours, and returns the times, in seconds, at which two workers were reported. */
 function reported(passes: readonly number[], { orders = [] as number[], interval = 300 } = {}): number[] {
   const monitor = new MonitorPasses(interval * 1_000);
   return timer(0, 7_200, 10).filter((now) => {
@@ -64,7 +67,7 @@ test("nor is one worker with another interval than the guardian expects", () => 
 test("through the API: the double's passes count, overlapping runs and unreadable data do not", async () => {
   const store = new MemoryStore();
   const pairs = ["BTC-USDT"];
-  // A backfill that outlived the lock's timeout, and the worker's runs beside it.
+  // Overlapping runs, as when a backfill outlives the lock's timeout and the worker starts its own runs.
   const data = [1, 2, 3].map((at) => ({
     id: `${at}`,
     source_type: "bingx",

@@ -1,4 +1,4 @@
-/** Two workers: the app's own kill switch halts trading, once, and an alert says what was done. */
+/** Tests that two concurrent workers make the guardian set the app's kill switch once and send an alert. */
 import { OneWorker } from "../../runtime/guardian/one-worker";
 import type { Judgement, Verdict } from "../../runtime/guardian/verdict";
 import { double, type Double } from "./doubles";

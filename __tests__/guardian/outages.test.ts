@@ -1,4 +1,4 @@
-/** Paging, on a simulated clock, with production's timings. Consul, Nomad and the services are doubles. */
+/** Tests outage paging on a simulated clock with production timings. Consul, Nomad and the services are doubles. */
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
 import { AutoRollback } from "../../runtime/guardian/auto-rollback";
 import { Claims } from "../../runtime/guardian/claims";

@@ -5,7 +5,7 @@ const NOW = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number) => new Date(NOW - seconds * 1_000).toISOString();
 const WINDOW = { now: NOW, windowMs: 600_000, timeoutMs: 1_800_000 };
 let ids = 0;
-/** A run of one feed, from and to in seconds ago; without an end it still runs. */
+/** Builds an ingestion run. `from` and `to` are in seconds ago. Without `to`, the run is still in progress. */
 const run = (from: number, to?: number, more: Partial<Run> = {}): Run => ({
   id: `run-${(ids += 1)}`,
   source_type: "bingx",
@@ -25,7 +25,7 @@ describe("write failures", () => {
     expect(failedRuns([failed, run(200, 190)], at)).toEqual([]);
     expect(failedRuns([failed, run(400, 390), run(200, 190, { feed: "trades" })], at)).toEqual(["failed"]);
     expect(failedRuns([{ ...failed, started_at: ago(600) }], at)).toEqual([]);
-    // Nobody failed to write what a data import closed.
+    // A run that a data import closed is not a write failure.
     expect(failedRuns([{ ...failed, error_summary: CLOSED_SUMMARY }], at)).toEqual([]);
   });
 
@@ -41,7 +41,7 @@ describe("write failures", () => {
     expect(failedRuns([failed(300, "of another feed"), run(290, undefined, { feed: "trades" })], at)).toEqual([
       "of another feed",
     ]);
-    // One that began before it, or for longer than a run may take, makes nothing good.
+    // A run in progress does not excuse a failure if it started before the failed run, or has exceeded the run timeout.
     expect(failedRuns([run(310), failed(300, "later")], at)).toEqual(["later"]);
     expect(failedRuns([failed(300, "stuck"), run(290)], { ...at, timeoutMs: 290_000 })).toEqual(["stuck"]);
   });

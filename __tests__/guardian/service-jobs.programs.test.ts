@@ -1,4 +1,6 @@
-/** Service jobs that Nomad has given up, or whose copies are all on one node: when the guardian acts, and how often. */
+/**
+ * Tests when and how often the guardian reverts a failed deployment, or rebalances replicas that all run on one node.
+ */
 import { GivenUpJobs } from "../../runtime/guardian/given-up";
 import { Spread } from "../../runtime/guardian/spread";
 import { double, NomadServiceJob, type Double } from "./doubles";
@@ -20,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-/** Looks every ten seconds, as the rounds do. */
+/** Runs the check every ten simulated seconds for `ms`, as the guardian's rounds do. */
 const during = async (watch: { look(): Promise<void> }, ms: number) => {
   for (const end = now + ms; now < end; now += 10 * SECOND) await watch.look();
 };
@@ -41,7 +43,7 @@ describe("a job that Nomad has given up", () => {
       (severity, summary) => void said.push(`${severity} ${summary}`),
       async () => busy,
     );
-  /** A deploy fails for want of Vault, and so does the version that Nomad goes back to. */
+  /** Simulates a Vault outage in which both a deployment and Nomad's automatic revert fail. */
   const giveUp = () => {
     nomad.healthy = false;
     nomad.register("new");
@@ -56,7 +58,7 @@ describe("a job that Nomad has given up", () => {
     nomad.healthy = true;
     await during(watch, MINUTE);
     expect([nomad.deployment.Status, nomad.versions[0].spec]).toEqual(["successful", "old"]);
-    // Each try is a version: not one of them every ten seconds.
+    // Each attempt creates a job version, so attempts must back off instead of repeating every ten seconds.
     expect(nomad.asked.length).toBeLessThanOrEqual(13);
     expect(nomad.versions.every(({ tag }) => tag === undefined)).toBe(true);
     await during(watch, 10 * SECOND);
@@ -142,7 +144,7 @@ describe("copies on one node", () => {
   test("planted: a node without room for them. They are moved ever more rarely", async () => {
     const watch = spread();
     loseServer1();
-    // It takes work as far as anybody can see, and the scheduler places nothing there.
+    // Adds a node that appears ready and eligible, but on which the scheduler places nothing.
     nomad.nodes.unshift({ ...nomad.nodes[0], ID: "full", Name: "full", Status: "ready" });
     nomad.nodes.reverse();
     const place = nomad.place.bind(nomad);

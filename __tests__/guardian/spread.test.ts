@@ -1,4 +1,4 @@
-/** Rebalancing is bounded, whatever becomes of the replacement. */
+/** Tests that the number of rebalancing moves is limited, wherever Nomad places the replacement allocation. */
 import { Spread } from "../../runtime/guardian/spread";
 import { double, NomadServiceJob } from "./doubles";
 

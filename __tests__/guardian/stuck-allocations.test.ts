@@ -1,4 +1,7 @@
-/** The events are those of Nomad 2.0.5 after a node's first and second crash. Nomad's API is a double. */
+/**
+ * Tests the replacement of stuck allocations, with the task events that Nomad 2.0.5 reports after a node's first and
+ * second crash. Nomad's API is a double.
+ */
 import { StuckAllocations } from "../../runtime/guardian/stuck-allocations";
 import { double, NomadServiceJob } from "./doubles";
 

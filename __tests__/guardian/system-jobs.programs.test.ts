@@ -1,4 +1,4 @@
-/** Failed allocations of system jobs: which are evaluated, how often, and when a person hears of it. */
+/** Tests which failed system job allocations cause an evaluation, how often, and when the operator is alerted. */
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { JOB_KEYS, SYSTEM_JOBS } from "../../contracts/services";
@@ -48,7 +48,7 @@ describe("the watch over system jobs", () => {
   });
   afterEach(() => server.close());
 
-  /** Looks every ten seconds, as the rounds do, until so much time has gone by. */
+  /** Runs the check every ten simulated seconds for `ms`, as the guardian's rounds do. */
   const during = async (ms: number) => {
     for (const end = now + ms; now < end; now += 10 * SECOND) await watch.look();
   };
@@ -164,7 +164,7 @@ describe("the watch over system jobs", () => {
     nomad.fail("server-1");
     await during(45 * MINUTE);
     expect(seconds()).toEqual([0, 30, 90, 210, 450, 930, 1_530, 2_130]);
-    // A person hears of it when the third did not help, and once an hour after that.
+    // The operator is alerted after the third unsuccessful evaluation, and hourly after that.
     expect(said).toEqual([
       {
         severity: "critical",
@@ -177,7 +177,8 @@ describe("the watch over system jobs", () => {
     await during(60 * MINUTE);
     expect(said).toHaveLength(2);
 
-    // It is mended: well once it has run for as long as the longest pause, and the next failure begins anew.
+    // The image is fixed. The job counts as recovered after it has run for `longestPauseMs`, which also resets the
+    // backoff.
     nomad.becomes = "running";
     await during(25 * MINUTE);
     expect(said.slice(2)).toEqual([

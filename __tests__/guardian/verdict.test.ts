@@ -4,7 +4,7 @@ import { environment } from "../jobs/worked-example";
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const TRIGGER: Trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 20, missingData: "inconclusive" };
 
-/** Samples a second apart, the last one just now. */
+/** Builds probe samples one second apart, ending at `NOW`. */
 const probes = (well: number, ill: number): Sample[] =>
   Array.from({ length: well + ill }, (_, i) => ({ at: NOW - (well + ill - 1 - i) * 1_000, error: i < ill }));
 const missing = (n: number): Sample[] =>

@@ -1,4 +1,7 @@
-/** Out-of-memory kills, wherever a failure is explained. Nomad's API is a double, with events as its task runner writes them. */
+/**
+ * Tests that out-of-memory kills appear wherever a failure is explained. Nomad's API is a double that returns events in
+ * the format of Nomad's task runner.
+ */
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { JOB_KEYS } from "../../contracts/services";
 import { reasonOf } from "../../runtime/guardian/allocations";

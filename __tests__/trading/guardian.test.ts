@@ -1,4 +1,4 @@
-/** The guardian's part in a halt, against doubles of Consul, the gateway and the API. */
+/** Tests how the guardian enforces a trading halt, against doubles of Consul, the gateway and the API. */
 import { BREAKER_REASON, formatRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
 import { metricsText } from "../../runtime/guardian/metrics";
 import { Switches } from "../../runtime/guardian/rollback";

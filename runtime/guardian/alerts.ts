@@ -1,4 +1,4 @@
-/** The queue of alerts, and the heartbeat whose absence is an alert. */
+/** Queues alerts for delivery, and sends the heartbeat to the dead man's switch, which alerts when heartbeats stop. */
 import { Backlog } from "./backlog";
 import { Rejected, sendAlert, sendHeartbeat, type Alert, type DestinationSettings, type Secrets } from "./destination";
 import { describe } from "./http";
@@ -6,18 +6,18 @@ import type { Runtime } from "./watch";
 
 export type AlertSettings = DestinationSettings & { deadManIntervalMs: number };
 
-/** Beyond it nobody reads them one by one. */
+/** Queue limit. An operator would not read more alerts than this individually. */
 const MOST_WAITING = 200;
-/** Statuses that blame the request's content: repeating it cannot help. */
+/** HTTP statuses that indicate an invalid request body, so a retry cannot succeed. */
 const INVALID_CONTENT = [400, 413, 422];
-/** After so many rejections of another kind, the content is suspected too. */
+/** After this many rejections with any other status, the alert's content is also presumed invalid. */
 const MAX_REJECTIONS = 3;
 const RATE_LIMITED = 429;
 
 export class Alerts {
   private readonly post: (alert: Alert) => Promise<void>;
   private readonly log: Runtime["log"];
-  /** Of the alert at the head of the queue. */
+  /** Number of times that the alert at the head of the queue has been rejected. */
   private rejections = 0;
   /** Why the last delivery failed; undefined after a success. */
   failure: string | undefined;
@@ -43,10 +43,7 @@ export class Alerts {
     this.backlog.add(alert);
   }
 
-  /**
-   * Delivers the queue without waiting for the backoff.
-   * @returns why it failed
-   */
+  /** Delivers the queued alerts without waiting for the backoff. Returns the error message if delivery fails. */
   async flushNow(): Promise<string | undefined> {
     this.backlog.notBefore = -Infinity;
     await this.backlog.flush();
@@ -98,13 +95,13 @@ export class DeadMan {
   }
 
   /**
-   * Called after each round, so a guardian that hangs falls silent.
-   * @param obstacle why the guardian cannot vouch for the platform
+   * Sends a heartbeat if one is due. Called after each round, so heartbeats stop if the guardian hangs.
+   * @param obstacle Reason to withhold the heartbeat, if the guardian cannot confirm the platform's health.
    */
   async signal(obstacle: string | undefined): Promise<void> {
     if (!this.settings.deadManUrl || this.now() < this.due) return;
     if (obstacle) return this.fail(`withheld: ${obstacle}`);
-    // Twice as often as it is expected, so that one lost request raises no alarm.
+    // Send heartbeats twice per expected interval, so that one lost request raises no alarm.
     this.due = this.now() + this.settings.deadManIntervalMs / 2;
     try {
       await sendHeartbeat(this.settings, this.secrets);

@@ -1,12 +1,15 @@
-/** What a job's allocations say, as Nomad lists them. */
+/** Interprets the entries of Nomad's allocation list. */
 import { findOomKills, formatOomKill, type TaskEvent } from "./oom-kills";
 
-/** An event can quote a whole answer of a registry. */
+/** Maximum length of a failure reason, because a task event can quote an image registry's entire response. */
 const LONGEST_REASON = 300;
-/** A kill still explains an outage for this long after the task has restarted: the worker must first regain its lease. */
+/**
+ * An out-of-memory kill still explains an outage for this long, even if the task has restarted, because the worker must
+ * first regain its lease.
+ */
 const RECENT_KILL_MS = 300_000;
 
-/** as Nomad lists it */
+/** An entry of Nomad's allocation list. */
 export interface Allocation {
   ID: string;
   Name: string;
@@ -20,7 +23,7 @@ export interface Allocation {
   TaskStates?: Record<string, { State?: string; Events?: (TaskEvent & { DisplayMessage?: string })[] | null }> | null;
 }
 
-/** The newest allocation of each node. */
+/** Returns the newest allocation on each node. */
 export function newestByNode(allocations: readonly Allocation[]): Allocation[] {
   const newest: Map<string, Allocation> = new Map();
   for (const allocation of allocations)
@@ -29,11 +32,11 @@ export function newestByNode(allocations: readonly Allocation[]): Allocation[] {
   return [...newest.values()];
 }
 
-/** Whether it runs, is about to, or may run on a node that cannot be asked. */
+/** Returns whether an allocation is running, is pending, or may still be running on an unreachable node. */
 export const lives = ({ ClientStatus }: Allocation): boolean =>
   ["running", "pending", "unknown"].includes(ClientStatus);
 
-/** What it died of, as far as Nomad says. */
+/** Returns why an allocation failed, according to its description and task events in Nomad. */
 export function reasonOf(allocation: Allocation): string {
   const kill = findOomKills(allocation).findLast(({ restarted, at }) => !restarted || Date.now() - at < RECENT_KILL_MS);
   if (kill) return formatOomKill(kill);

@@ -8,7 +8,7 @@ import { unfinished, type Switch } from "./rollback";
 import { judge, type Sample, type Trigger } from "./verdict";
 import type { Runtime, Settings } from "./watch";
 
-/** Time for the app to reconnect, and for the gateway's checks to pass, once the data plane is back. */
+/** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
 const RECONNECT_MS = 30_000;
 
 export interface SwitchValues {
@@ -31,13 +31,16 @@ export class AutoRollback {
     this.settings = observer.settings;
   }
 
-  /** Legacy uses the same data plane, so errors during its outage are no reason to roll back. */
+  /**
+   * Returns whether a trigger still fails when samples up to the end of the last data plane outage are ignored. Legacy
+   * uses the same data plane, so errors during such an outage are no reason to roll back.
+   */
   isCalledFor(trigger: Trigger, samples: readonly Sample[]): boolean {
     const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_MS);
     return judge(trigger, since, this.runtime.now()).verdict === "fail";
   }
 
-  /** @returns what a page about a failing trigger tells the operator */
+  /** Returns the rollback advice to include in an alert about a failing trigger. Empty once legacy is retired. */
   advise(): string {
     if (!this.settings.legacyHealthUrl) return "";
     return this.settings.mode === "act"
@@ -46,9 +49,9 @@ export class AutoRollback {
   }
 
   /**
-   * Rolls back while a trigger fails, and finishes a rollback that began even if the trigger has recovered since.
-   * @param reasons one for each trigger that calls for it
-   * @returns the new values, after a complete rollback
+   * Rolls back while a trigger fails. Finishes an interrupted rollback even if the trigger has since recovered.
+   * @param reasons One reason for each trigger that requires a rollback.
+   * @returns The new switch values after a complete rollback, otherwise undefined.
    */
   async act(reasons: readonly string[], seen: SwitchValues | undefined): Promise<SwitchValues | undefined> {
     const begun = seen !== undefined && unfinished(seen.owner, seen.traffic);
@@ -70,7 +73,9 @@ export class AutoRollback {
     return undefined;
   }
 
-  /** At once: the second move may have to wait for Consul, and the operator should not. */
+  /**
+   * Logs, records and alerts on one switch change immediately, because the second change may have to wait for Consul.
+   */
   private report({ key, from, to }: { key: string; from: string; to: string }, because: string): void {
     this.moves += 1;
     this.runtime.log("error", `rolled back: ${key} ${from} -> ${to}, because ${because}`);
@@ -83,7 +88,10 @@ export class AutoRollback {
     this.alert("rollback", "critical", `${key} was moved from ${from} to ${to}, because ${because}. ${next}`, facts);
   }
 
-  /** @throws when the claims cannot be read */
+  /**
+   * Returns the reason why a rollback is not allowed now, or undefined if it is allowed.
+   * @throws If the claims cannot be read.
+   */
   private async findObstacle(): Promise<string | undefined> {
     const { legacyHealthUrl, sources } = this.settings;
     if (!legacyHealthUrl) return "legacy is retired";

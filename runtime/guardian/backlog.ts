@@ -1,7 +1,7 @@
-/** Delivers items in order. While deliveries fail, the pauses grow. Adding an item never waits. */
+/** A queue that delivers items in order, and retries with exponential backoff. Adding an item never blocks. */
 
 const FIRST_PAUSE_MS = 1_000;
-/** A minute: a receiver that is back after an outage soon gets its items, and is not flooded during the outage. */
+/** Backoff limit. One minute avoids flooding a receiver during an outage, and still delivers soon after it recovers. */
 const LONGEST_PAUSE_MS = 60_000;
 
 export class Backlog<T> {
@@ -18,8 +18,9 @@ export class Backlog<T> {
   private running: Promise<void> | undefined;
 
   /**
-   * @param deliver throws when it must be tried again
-   * @param options limit: most items that wait; beyond it expendable ones go first, then the oldest
+   * @param deliver Delivers one item. Throws if the delivery must be retried.
+   * @param options `limit` is the maximum queue length. Above it, `expendable` items are dropped first, then the
+   * oldest.
    */
   constructor(
     private readonly deliver: (item: T) => Promise<void>,
@@ -39,7 +40,7 @@ export class Backlog<T> {
   add(item: T): void {
     this.waiting.push(item);
     if (this.waiting.length > this.limit) {
-      // The first one may be on its way right now.
+      // Keep the first item while its delivery may be in progress.
       const from = this.running ? 1 : 0;
       const victim = this.waiting.findIndex((waiting, i) => i >= from && this.expendable(waiting));
       this.waiting.splice(victim < 0 ? from : victim, 1);
@@ -47,7 +48,7 @@ export class Backlog<T> {
     }
   }
 
-  /** Delivers what waits, unless a pause is on; one run at a time. */
+  /** Delivers the queued items, unless a backoff is in effect. Concurrent calls share one delivery run. */
   flush(): Promise<void> {
     if (this.now() < this.notBefore) return Promise.resolve();
     this.running ??= this.drain().finally(() => (this.running = undefined));

@@ -1,6 +1,6 @@
 /**
- * Watches the report of gvfx-backup-stream. That job alerts for its own lag and for a broken WAL chain, also before a guardian
- * is deployed. It cannot alert for its own absence.
+ * Alerts when the gvfx-backup-stream job stops reporting. That job sends its own alerts for lag and for a broken WAL
+ * chain, even before a guardian is deployed, but cannot alert when it is not running.
  */
 import { describe } from "./http";
 import type { NomadApi, Variable } from "./ledger";
@@ -8,26 +8,35 @@ import { NomadJobs } from "./nomad-jobs";
 import type { Runtime } from "./watch";
 
 const REMIND_MS = 3_600_000;
-/** The job reports every 10 s, and the guardian reads every 15 s at most. This leaves room for a leader election in Nomad. */
+/**
+ * Age at which a report is stale. The job reports every 10 s, and the guardian reads at least every 15 s, which leaves
+ * room for a Nomad leader election.
+ */
 const STALE_MS = 60_000;
 
 export interface StreamSettings {
   job: string;
-  /** Nomad variable with the job's report */
+  /** Path of the Nomad variable that holds the job's report. */
   variable: string;
   maxLagMs: number;
 }
 
 export class StreamWatch {
   private readonly nomad: NomadJobs;
-  /** The last one that was read. */
+  /** The most recently read report. */
   private report: Record<string, string> = {};
-  /** Silence counts from here at the earliest: the job gets the whole limit to come back after an outage. */
+  /**
+   * Earliest time from which missing reports count, so that the job gets the full time limit to recover after an
+   * outage.
+   */
   private excusedUntil: number;
   private alertedAt: number | undefined;
   private reading = false;
 
-  /** @param explained whether a declared downtime, or an outage that pages by itself, accounts for a missing report */
+  /**
+   * @param isSilenceExplained Returns whether a planned downtime, or an outage that has its own alert, explains a
+   * missing report.
+   */
   constructor(
     private readonly settings: StreamSettings & { namespace: string },
     nomad: NomadApi,
@@ -39,7 +48,10 @@ export class StreamWatch {
     this.excusedUntil = runtime.now();
   }
 
-  /** While Nomad does not answer, the last report grows older. */
+  /**
+   * Reads the job's report, and alerts if it is overdue. While Nomad is unreachable, the last report is used and
+   * continues to age.
+   */
   async look(): Promise<void> {
     if (this.reading) return;
     this.reading = true;
@@ -74,7 +86,10 @@ export class StreamWatch {
     this.alert("critical", summary, this.report);
   }
 
-  /** For the metrics, without prefix. A stream without a base backup restores nothing, so it has no lag. */
+  /**
+   * Returns the stream's gauges, keyed by metric name without prefix. Omits the lag if there is no base backup, because
+   * nothing can be restored without one.
+   */
   gauges(): Record<string, number> {
     const now = this.runtime.now();
     const [reportedAt, until] = [this.report.reportedAt, this.report.until].map((text) => Date.parse(text ?? ""));

@@ -1,17 +1,19 @@
-/** The age of the newest backup, as the backup's job recorded it: a gauge, and an alert when it is late. */
+/**
+ * Monitors the status that the backup job records. Exports the newest backup's age, and alerts when a backup is late.
+ */
 import { call, describe, parsed } from "./http";
 import type { NomadApi, Variable } from "./ledger";
 import type { Runtime } from "./watch";
 
 const TIMEOUT_MS = 10_000;
-/** How often the alert about a late backup repeats. A guardian that has just taken over repeats it too. */
+/** Interval between repeated alerts about a late backup. A newly started guardian also repeats the alert. */
 const REMIND_MS = 3_600_000;
 
 export interface BackupSettings {
-  /** Nomad variable with the outcome of the newest runs */
+  /** Path of the Nomad variable that holds the outcome of the latest backup runs. */
   variable: string;
   lateAfterMs: number;
-  /** whether there is a second copy, which can be late as well */
+  /** Whether an off-site copy is configured. If so, its age is checked too. */
   copies: boolean;
 }
 
@@ -23,9 +25,10 @@ export interface Finding {
 }
 
 /**
- * What is late.
- * @param status undefined: there is none yet
- * @param since when the watch began: a new platform has no backup yet, which counts as late only after `lateAfterMs`
+ * Returns the age and lateness of the backup and, if configured, of its off-site copy.
+ * @param status The backup job's status, or undefined if it has recorded none yet.
+ * @param since When monitoring began. A new platform has no backup, which counts as late only `lateAfterMs` after this
+ * time.
  */
 export function findings(
   status: Record<string, string> | undefined,
@@ -84,7 +87,7 @@ export class BackupWatch {
   private status: Record<string, string> | undefined;
   private readonly since: number;
   private reading = false;
-  /** When each kind was last alerted as late. */
+  /** Time of the last lateness alert, by subject ("backup" or "copy"). */
   private readonly said = new Map<string, number>();
 
   constructor(
@@ -98,7 +101,10 @@ export class BackupWatch {
     this.since = now();
   }
 
-  /** Reads the status and judges it. While Nomad does not answer, the status that was read last grows older. */
+  /**
+   * Reads the backup status, and alerts if a backup is late. While Nomad is unreachable, the last status is used and
+   * continues to age.
+   */
   async look(): Promise<void> {
     if (this.reading) return;
     this.reading = true;
@@ -144,7 +150,10 @@ export class BackupWatch {
     }
   }
 
-  /** For the metrics, without prefix. Unknown values are left out: an alert can watch for their absence. */
+  /**
+   * Returns the backup's gauges, keyed by metric name without prefix. Omits unknown values, so that an alert rule can
+   * detect their absence.
+   */
   gauges(): Record<string, number> {
     const now = this.now();
     const time = (text: string | undefined) => Date.parse(text ?? "") / 1000;

@@ -1,11 +1,17 @@
-/** What the operator's running and unfinished commands allow the guardian to do (docs/reference/claims.md). */
+/**
+ * Tracks the claims of the operator's running and unfinished commands, which restrict the guardian's actions
+ * (docs/reference/claims.md).
+ */
 import { parsed } from "./http";
 
-/** A running command renews its claim every four seconds. */
+/** A claim is stale if it is not renewed for this long. A running command renews its claim every four seconds. */
 const STALE_AFTER_MS = 13_000;
-/** Unfinished, these leave the data or the switches half moved, whether or not their process runs. */
+/**
+ * Claim kinds that block the guardian until they finish, even if their process has exited, because they leave data or
+ * switches partly moved.
+ */
 const EXCLUSIVE_UNTIL_DONE = ["data-move", "restore", "roll-back"];
-/** These expect the guardian to act while they run. */
+/** Claim kinds whose commands expect the guardian to keep acting while they run. */
 const SHARED = ["cutover", "backfill"];
 
 export interface Claim {
@@ -22,10 +28,13 @@ export class Claims {
 
   constructor(private readonly now: () => number) {}
 
-  /** @param value of the key in Consul; empty if there is none */
+  /**
+   * Replaces the known claims.
+   * @param value Value of the claims key in Consul, or an empty string if the key does not exist.
+   */
   update(value: string): void {
     const list = value === "" ? [] : parsed<Claim[]>(value);
-    /** Format version 1 is one line of text about a data move. */
+    /** Format version 1 is a single line of text that describes a data move. */
     const claims: Claim[] = Array.isArray(list) ? list : [{ kind: "data-move", by: value, run: value, beat: null }];
     this.readAt = this.now();
     this.all = claims.map((claim) => ({
@@ -34,17 +43,17 @@ export class Claims {
     }));
   }
 
-  /** @returns those whose process runs */
+  /** Returns the claims that a running process has recently renewed. */
   live(): Claim[] {
     return this.all.filter(({ beat, renewedAt }) => beat !== null && this.now() - renewedAt < STALE_AFTER_MS);
   }
 
-  /** @returns whether a running step has stopped the worker on purpose, and is within its time limit */
+  /** Returns whether a running step has deliberately stopped the worker, and is within its time limit. */
   inDowntime(): boolean {
     return this.live().some(({ downtime }) => Date.parse(downtime?.until ?? "") > this.now());
   }
 
-  /** @returns why the guardian must not move switches or replicas now */
+  /** Returns why the guardian must not change switches or move replicas now, or undefined if it may. */
   conflict(): string | undefined {
     if (this.now() - this.readAt >= STALE_AFTER_MS) return "the claims cannot be read";
     const claim =

@@ -46,7 +46,7 @@ const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning
 const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
 const DISCORD_SUPPRESS_EMBEDS = 4;
 const MAX_REASON_BYTES = 200;
-/** Shorter parts of a URL, such as "api", are ordinary words. */
+/** Shorter URL parts, such as "api", are ordinary words and are not redacted. */
 const MIN_SECRET_LENGTH = 4;
 
 /** The destination responded, but did not accept the request. */
@@ -54,7 +54,7 @@ export class Rejected extends Error {
   readonly status: number;
   readonly retryAfterMs: number;
 
-  /** @param reason the destination's own, without secrets */
+  /** @param reason The destination's explanation, with secrets redacted. */
   constructor({ status, retryAfter }: Answer, reason?: string) {
     super(`the destination answered ${status}${reason ? `: ${reason}` : ""}`);
     this.status = status;
@@ -66,12 +66,15 @@ function detectFormat(url: string | URL): Format {
   return FORMAT_BY_HOST[new URL(url).hostname.replace(/^(canary|ptb)\.(?=discord)/, "")] ?? "json";
 }
 
-/** @returns whether nothing but ALERT_TOKEN authenticates an alert */
+/** Returns whether alerts to this destination are authenticated only by ALERT_TOKEN. */
 export function needsToken({ destination, format }: DestinationSettings): boolean {
   return typeof destination === "string" && (format ?? detectFormat(destination)) === "json";
 }
 
-/** @throws that does not quote the secret */
+/**
+ * Returns a URL that is given literally or stored in a secret.
+ * @throws If the secret is unset or is not an acceptable URL. The error does not quote the secret.
+ */
 export function resolveUrl(source: UrlSource, secrets: Secrets): URL {
   if (typeof source === "string") return new URL(source);
   const value = secrets[source.secret]?.trim() ?? "";
@@ -84,7 +87,10 @@ export function resolveUrl(source: UrlSource, secrets: Secrets): URL {
   );
 }
 
-/** Escapes text and cuts it to a size in UTF-8 bytes, which also satisfies a limit in characters. Never splits an escape. */
+/**
+ * Escapes text and truncates it to `maxBytes` of UTF-8, which also satisfies a limit in characters. Never splits an
+ * escape sequence.
+ */
 function fitText(
   text: string,
   maxBytes: number,
@@ -96,7 +102,10 @@ function fitText(
   return end < 0 ? parts.join("") : `${parts.slice(0, end).join("")}…`;
 }
 
-/** Summaries quote other programs' errors, so markup and mentions are disabled in every format. */
+/**
+ * Builds the HTTP request for an alert in the destination's format. Markup and mentions are disabled in every format,
+ * because summaries quote other programs' errors.
+ */
 export function buildAlertRequest(
   settings: DestinationSettings,
   secrets: Secrets,
@@ -143,7 +152,7 @@ export function buildAlertRequest(
       };
     }
     case "ntfy":
-      // From 4,096 bytes on, ntfy turns the message into an attachment.
+      // ntfy turns a message of 4,096 bytes or more into an attachment.
       return {
         url,
         body: fitText(text, 4_000),
@@ -157,8 +166,9 @@ export function buildAlertRequest(
 }
 
 /**
- * @param send the CLI has its own transport
- * @throws unless it was accepted
+ * Posts an alert to its destination.
+ * @param send HTTP client. The CLI passes its own.
+ * @throws If the destination does not accept the alert.
  */
 export async function sendAlert(
   settings: DestinationSettings,
@@ -169,18 +179,21 @@ export async function sendAlert(
   const { url, body, headers } = buildAlertRequest(settings, secrets, alert);
   const post = (content: string) => send(url.href, { method: "POST", body: content, headers, timeoutMs: TIMEOUT_MS });
   let response = await post(body);
-  // A Telegram group that has become a supergroup has a new ID, which every refusal names.
+  // A Telegram group that was upgraded to a supergroup has a new chat ID, which the error response contains.
   const movedTo = parsed<ErrorBody>(response.text)?.parameters?.migrate_to_chat_id;
   if (movedTo && response.status === 400 && (settings.format ?? detectFormat(url)) === "telegram")
     response = await post(JSON.stringify({ ...JSON.parse(body), chat_id: String(movedTo) }));
   expectSuccess(response, resolveUrl(settings.destination, secrets), secrets);
 }
 
-/** @throws unless it was accepted */
+/**
+ * Sends a heartbeat to the dead man's switch, if one is configured.
+ * @throws If the heartbeat is not accepted.
+ */
 export async function sendHeartbeat({ deadManUrl, destination }: DestinationSettings, secrets: Secrets): Promise<void> {
   if (!deadManUrl) return;
   const url = resolveUrl(deadManUrl, secrets);
-  // The token goes only to the origin that it belongs to.
+  // Send ALERT_TOKEN only to the origin of the alert destination.
   const headers = url.origin === resolveUrl(destination, secrets).origin ? authorize(secrets) : {};
   expectSuccess(await call(url.href, { headers, timeoutMs: TIMEOUT_MS }), url, secrets);
 }
@@ -197,7 +210,10 @@ function expectSuccess(response: Answer, url: URL, secrets: Secrets): void {
   throw new Rejected(response, fitText(reason, MAX_REASON_BYTES));
 }
 
-/** Telegram, Discord and ntfy explain in a JSON field, Slack in plain text, and a proxy in a page's title. */
+/**
+ * Extracts the error message from a response body. Telegram, Discord and ntfy use a JSON field, Slack uses plain text,
+ * and a proxy uses an HTML title.
+ */
 function findReason(body: string): string {
   const json = parsed<ErrorBody | null>(body);
   if (typeof json === "object")
@@ -209,7 +225,10 @@ function findReason(body: string): string {
   return body.trimStart().startsWith("<") ? (/<title>([^<]*)</i.exec(body)?.[1] ?? "") : body;
 }
 
-/** A server may repeat the request, and any part of a webhook's URL may be its secret. */
+/**
+ * Removes the alert secrets and the URL's parts from text. A server may echo the request, and any part of a webhook URL
+ * may be secret.
+ */
 function redact(text: string, url: URL, secrets: Secrets): string {
   const parts = [
     ...url.pathname.replace(/^\/bot/, "/").split(/[/:]/),

@@ -1,21 +1,21 @@
-/** Turns an observation into the causes and symptoms of an outage. Pure. */
+/** Pure functions that derive the causes and symptoms of an outage from health check results. */
 import type { Observation, OutageSettings } from "./observer";
 import type { Verdict } from "./verdict";
 
 export interface Finding {
   id: string;
   text: string;
-  /** otherwise a symptom: trading or serving has stopped */
+  /** True for a cause of an outage. Otherwise the finding is a symptom: trading or serving has stopped. */
   cause?: boolean;
-  /** a procedure may bring it about on purpose */
+  /** Whether a planned downtime can cause this finding deliberately. */
   plannable?: boolean;
-  /** it has already lasted long enough to page */
+  /** Whether the condition has already lasted long enough to page immediately. */
   confirmed?: boolean;
-  /** it follows from another finding, and is not worth a page of its own */
+  /** Whether this finding results from another finding, and so needs no separate page. */
   explained?: boolean;
 }
 
-/** Which signs of life the worker must show. */
+/** The signs of life that the worker must show (a held lease, fresh data), and how long no data has arrived. */
 export interface Expectation {
   lease: boolean;
   data: boolean;
@@ -40,7 +40,7 @@ export function listFindings(
   for (const { id, title, gateway } of endpoints) {
     const confirmed = !errors.nomad && seen.nodesDown.some((name) => id === `node:${name}`);
     if (!(errors[id] || confirmed) || (gateway && seen.traffic !== "nomad")) continue;
-    // Services are found by Consul's DNS.
+    // Services are resolved through Consul DNS, so a Consul outage explains their failure.
     const isService = gateway || id.startsWith("service:");
     const explained = isService && Boolean(errors.consul);
     findings.push({
@@ -71,12 +71,15 @@ export function listFindings(
   return findings;
 }
 
-/** @returns whether market data cannot be written or read while it lasts */
+/** Returns whether a finding prevents market data from being written or read. */
 export function blocksData({ id }: Finding): boolean {
   return ["consul", "worker", "api", "service:postgres", "service:convex"].includes(id);
 }
 
-/** The evidence that the cutover's watch requires. */
+/**
+ * Returns a verdict on whether Nomad's worker holds the lease and delivers fresh market data. The cutover's watch
+ * requires this evidence.
+ */
 export function judgeTrading(
   { errors, owner, fresh }: Observation,
   findings: readonly Finding[],

@@ -1,6 +1,6 @@
 /**
- * Brings back a service job that Nomad has given up. Nomad never retries a failed deployment. If the version that it went
- * back to fails of the same cause, the job stays down until an operator deploys it (docs/decisions/0017-given-up.md).
+ * Reverts a service job whose deployment failed. Nomad never retries a failed deployment, so if its automatic revert
+ * fails for the same cause, the job would stay down until an operator deploys it (docs/decisions/0017-given-up.md).
  */
 import { lives, reasonOf } from "./allocations";
 import { describe } from "./http";
@@ -9,19 +9,19 @@ import { looks } from "./looks";
 import { NomadJobs, type Deployment } from "./nomad-jobs";
 import type { Runtime } from "./watch";
 
-/** How often the alert about a job that stays down repeats. */
+/** Interval between repeated alerts about a job that stays down. */
 const REMIND_MS = 3_600_000;
-/** Marks the version that a revert leaves, while the revert runs. */
+/** Nomad version tag that marks the failed version for the duration of a revert. */
 const TAG = "gvfx-given-up";
 
 export interface GivenUpSettings {
   ids: readonly string[];
-  /** no two looks are closer */
+  /** Minimum time between checks. */
   lookIntervalMs: number;
-  /** between the first try and the second; then twice as long each time */
+  /** Delay between the first and second revert attempts. It doubles after each attempt. */
   firstPauseMs: number;
   longestPauseMs: number;
-  /** tries that did not help */
+  /** Number of unsuccessful attempts after which the operator is alerted. */
   alertAfter: number;
 }
 
@@ -37,16 +37,16 @@ export class GivenUpJobs {
   private readonly now: () => number;
   private readonly log: Runtime["log"];
   readonly look: () => Promise<void>;
-  /** By job. */
+  /** Retry state of each job whose deployment failed, by job ID. */
   private readonly lost = new Map<string, Lost>();
-  /** Versions that were run again, by job. */
+  /** Number of reverts, by job ID. */
   private readonly revivals: Map<string, number>;
-  /** The version that was deployed last, by job. */
+  /** Job version of the latest deployment, by job ID. */
   private readonly deployed = new Map<string, number>();
-  /** Why a job could not be looked at or brought back, as it was last logged. */
+  /** The last logged error from checking or reverting a job, by job ID. */
   private readonly trouble = new Map<string, string>();
 
-  /** @param busy whether a procedure is within a planned downtime */
+  /** @param isInDowntime Returns whether a procedure is within a planned downtime. */
   constructor(
     private readonly settings: GivenUpSettings & { namespace: string },
     nomad: NomadApi,
@@ -70,7 +70,7 @@ export class GivenUpJobs {
       this.trouble.delete(id);
     } catch (error) {
       const reason = describe(error);
-      // The first time only: a Nomad without a leader would fill the log.
+      // Log each error only once. Otherwise a Nomad cluster without a leader would fill the log.
       if (this.trouble.get(id) !== reason)
         this.log(
           "warning",
@@ -80,7 +80,10 @@ export class GivenUpJobs {
     }
   }
 
-  /** @param deployment the newest one, which failed */
+  /**
+   * Reverts a job if it has too few live allocations.
+   * @param deployment The job's latest deployment, which failed.
+   */
   private async mend(id: string, deployment: Deployment): Promise<void> {
     const job = await this.nomad.job(id);
     // An operator has stopped the job, or a newer version is being deployed.
@@ -92,14 +95,17 @@ export class GivenUpJobs {
     await this.bringBack(id, job.Version, newest ? reasonOf(newest) : deployment.StatusDescription);
   }
 
-  /** @param version the one that was given up */
+  /**
+   * Reverts a job to its last stable version if an attempt is due, and alerts if reverting does not help.
+   * @param version The job version whose deployment failed.
+   */
   private async bringBack(id: string, version: number, why: string): Promise<void> {
     const { firstPauseMs, longestPauseMs, alertAfter, namespace } = this.settings;
     const now = this.now();
     const lost = this.lost.get(id) ?? { tries: 0, dueAt: -Infinity, pauseMs: firstPauseMs, saidAt: undefined };
     this.lost.set(id, lost);
     if (now < lost.dueAt || (await this.busy())) return;
-    // Counted before the calls: a lost answer must not lead to a tight loop.
+    // Count the attempt before the requests, so that a lost response cannot cause a tight retry loop.
     lost.tries += 1;
     lost.dueAt = now + lost.pauseMs;
     lost.pauseMs = Math.min(2 * lost.pauseMs, longestPauseMs);
@@ -139,7 +145,7 @@ export class GivenUpJobs {
     return Object.fromEntries(this.deployed);
   }
 
-  /** For the metrics, by job. */
+  /** Returns the number of reverts by job ID, for the metrics. */
   reading(): Record<string, number> {
     return Object.fromEntries(this.revivals);
   }

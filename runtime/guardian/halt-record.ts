@@ -1,12 +1,18 @@
-/** The two stored forms of a trading halt, shared by the guardian and the CLI: Consul's record, and the kill switch's reason. */
+/**
+ * Formats and parses the two stored forms of a trading halt: the record in Consul, and the reason of the app's kill
+ * switch. Shared by the guardian and the CLI.
+ */
 
-/** `since` is an ISO time, or empty if the key was written manually. */
+/** A trading halt. `since` is an ISO timestamp, or empty if the Consul key was written manually. */
 export interface Halt {
   readonly since: string;
   readonly reason: string;
 }
 
-/** A resume keeps the record, so that the kill switch of an ended halt is not mistaken for a new halt. */
+/**
+ * The latest halt as stored in Consul. Resuming keeps the record, so that the kill switch of an ended halt is not
+ * mistaken for a new halt.
+ */
 export type HaltRecord = Halt &
   ({ readonly state: "halted" } | { readonly state: "resumed"; readonly resumedAt: string });
 
@@ -22,25 +28,28 @@ export interface AgentConfig {
   readonly kill_switch_reason?: string | null;
 }
 
-/** The gateway's template tests for this prefix. Any other value halts. */
+/** Prefix of a resumed record. The gateway's template treats any other non-empty value as a halt. */
 export const RESUMED_PREFIX = '{"state":"resumed"';
-/** The app's circuit breaker overwrites any reason with this one, and after its cooldown clears a switch that has it. */
+/**
+ * The kill switch reason that the app's circuit breaker sets, overwriting any other. After its cooldown, the breaker
+ * turns off a switch with this reason.
+ */
 export const BREAKER_REASON = "account_risk_circuit_breaker";
-/** The id of the made-up configuration, with the switch off, that the app returns when its store fails. */
+/**
+ * ID of the placeholder configuration that the app returns when its store fails. It always shows the kill switch as
+ * off.
+ */
 export const FALLBACK_CONFIG = "local-fallback";
-/** The app has one kill switch, and ignores the agent's id. */
+/** API path that sets the kill switch. The app has a single kill switch, and ignores the agent ID in the path. */
 export const KILL_SWITCH_PATH = "/agents/gold-rl-agent/kill-switch";
 export const SWITCH_REASON_PREFIX = "gvfx-halt ";
 
-/** @returns the key's value */
+/** Serializes a halt record as the value of its Consul key. */
 export function formatRecord({ state, ...rest }: HaltRecord): string {
   return JSON.stringify({ state, ...rest });
 }
 
-/**
- * @param value of the key
- * @returns undefined if trading was never halted
- */
+/** Parses the value of the halt's Consul key. Returns undefined if trading was never halted. */
 export function parseRecord(value: string | undefined = ""): HaltRecord | undefined {
   const text = value.trim();
   if (text === "") return undefined;
@@ -50,7 +59,7 @@ export function parseRecord(value: string | undefined = ""): HaltRecord | undefi
     : { state: "halted", since, reason };
 }
 
-/** @returns the string fields of a JSON object; none for other text */
+/** Returns the string fields of a JSON object, or an empty object if the text is not JSON. */
 function parseStrings(text: string): Record<string, string> {
   try {
     return Object.fromEntries(
@@ -61,23 +70,20 @@ function parseStrings(text: string): Record<string, string> {
   }
 }
 
-/** @returns a kill switch's reason from which the halt can be recovered without Consul */
+/** Encodes a halt as a kill switch reason, so that the halt can be recovered without Consul. */
 export function formatSwitchReason({ since, reason }: Halt): string {
   return `${SWITCH_REASON_PREFIX}${since}: ${reason}`;
 }
 
-/**
- * @param text a kill switch's reason
- * @returns undefined if no halt set it
- */
+/** Decodes the halt in a kill switch reason. Returns undefined if the reason was not set by a halt. */
 export function parseSwitchReason(text: string | null | undefined): Halt | undefined {
   const match = new RegExp(`^${SWITCH_REASON_PREFIX}(\\S*): ([^]*)$`).exec(text ?? "");
   return match ? { since: match[1], reason: match[2] } : undefined;
 }
 
 /**
- * Returns the halt in force. One that was ordered while Consul was down exists only in a kill switch's reason, which
- * counts even if the switch is off: a stale dashboard clears the switch and leaves the reason.
+ * Returns the active halt. A halt that was ordered while Consul was down exists only in a kill switch reason. The
+ * reason counts even if the switch is off, because a stale dashboard clears the switch but leaves the reason.
  */
 export function findHalt(
   record: HaltRecord | undefined,
@@ -87,7 +93,7 @@ export function findHalt(
   return switchReasons.map(parseSwitchReason).find((halt) => halt && (!record || halt.since > record.resumedAt));
 }
 
-/** @returns whether it is on, and the app will not turn it off by itself */
+/** Returns whether the kill switch is on and the app will not turn it off automatically. */
 export function staysOn({ enabled, reason }: KillSwitch): boolean {
   return enabled && reason !== BREAKER_REASON;
 }

@@ -1,20 +1,20 @@
-/** One request at a time over node:http, which Bun and Node both have; also over a unix socket. */
+/** A minimal HTTP client for TCP and Unix sockets. Uses node:http, which both Bun and Node provide. */
 import * as http from "node:http";
 import * as https from "node:https";
 
-/** The app sends no larger answers: 250 rows are a tenth of it. */
+/** Response size limit. The app's responses are smaller: a page of 250 rows is a tenth of this. */
 const MAX_BODY_BYTES = 8 * 2 ** 20;
 
 export interface CallOptions {
-  /** default GET */
+  /** @default "GET" */
   method?: string;
   headers?: Record<string, string>;
   body?: string;
-  /** unix socket; the URL then gives the path only */
+  /** Unix socket to connect to. If set, the URL supplies only the path. */
   socketPath?: string;
-  /** default true */
+  /** @default true */
   verifyTls?: boolean;
-  /** for the whole call, the name's look-up included */
+  /** Timeout for the entire request, including the DNS lookup. */
   timeoutMs: number;
 }
 
@@ -25,8 +25,8 @@ export interface Answer {
 }
 
 /**
- * @returns with any status
- * @throws when there is no whole answer in time
+ * Sends an HTTP request, and returns the response regardless of its status.
+ * @throws If no complete response arrives within the timeout.
  */
 export function call(
   url: string,
@@ -38,7 +38,7 @@ export function call(
       body === undefined
         ? headers
         : { "content-type": "application/json", "content-length": String(Buffer.byteLength(body)), ...headers };
-    // No connection is reused: each call looks the name up again, and finds its present address.
+    // Connections are not reused, so that each request resolves the host name to its current address.
     const req = request(
       url,
       { method, headers: sent, agent: false, rejectUnauthorized: verifyTls, ...(socketPath ? { socketPath } : {}) },
@@ -78,7 +78,7 @@ export function call(
   });
 }
 
-/** @returns undefined when it is not JSON */
+/** Parses JSON without validating it against `T`. Returns undefined if the text is not JSON. */
 export function parsed<T = ReturnType<typeof JSON.parse>>(text: string): T | undefined {
   try {
     return JSON.parse(text);
@@ -87,7 +87,7 @@ export function parsed<T = ReturnType<typeof JSON.parse>>(text: string): T | und
   }
 }
 
-/** @returns for logs and verdicts: code and message, never a body */
+/** Returns an error's code and message for logs and verdicts. Never includes a response body. */
 export function describe(error: unknown): string {
   const { code, message } = (error ?? {}) as { code?: string; message?: string };
   return [code, message].filter((part, i, parts) => part && parts.indexOf(part) === i).join(": ") || String(error);

@@ -1,7 +1,10 @@
-/** Groups findings into one incident: a page when it begins or spreads, and one resolution. */
+/**
+ * Groups findings into one incident. Pages when the incident begins or gains a finding, and sends one alert when it
+ * resolves.
+ */
 import type { Finding } from "./findings";
 
-/** What the operator has been told. */
+/** The parts of an unresolved incident that have been reported to the operator. */
 export interface OpenIncident {
   kind: string;
   since: number;
@@ -14,10 +17,10 @@ export interface OpenIncident {
 export type Notify = (kind: string, severity: string, summary: string, facts: Record<string, string>) => void;
 
 export class Incident {
-  /** A finding is kept through short gaps, so that a crash loop pages too. */
+  /** Recently seen findings, by ID. A finding is kept through short gaps, so that a crash loop also pages. */
   private readonly recent = new Map<string, { since: number; seenAt: number }>();
   open: OpenIncident | undefined;
-  /** A finding has not lasted long enough to page yet. */
+  /** Whether some finding has not yet lasted long enough to page. */
   pending = false;
 
   constructor(
@@ -26,14 +29,17 @@ export class Incident {
     private readonly notify: Notify,
   ) {}
 
-  /** Continues the incident of a previous guardian. */
+  /** Continues an incident that a previous guardian stored. */
   resume(stored: OpenIncident | undefined): void {
     if (!stored || this.open) return;
     this.open = stored;
     for (const id of stored.paged) this.recent.set(id, { since: this.now(), seenAt: this.now() });
   }
 
-  /** @param state complete: every check has a result */
+  /**
+   * Records the current findings, and sends a page or a recovery alert if one is due.
+   * @param state `complete` is true when every health check has a result.
+   */
   update(findings: readonly Finding[], { downtime, complete }: { downtime: boolean; complete: boolean }): void {
     const now = this.now();
     const active = findings.filter(({ plannable, explained }) => !explained && !(downtime && plannable));
@@ -45,7 +51,7 @@ export class Incident {
     if (complete)
       for (const [id, { seenAt }] of this.recent)
         if (now - seenAt >= this.settings.resolveAfterMs) this.recent.delete(id);
-    // What recovered and fails again is news.
+    // Forget recovered findings, so that they page again if they recur.
     if (this.open) this.open.paged = this.open.paged.filter((id) => this.recent.has(id));
     const isDue = ({ id, confirmed }: Finding) =>
       confirmed || now - (this.recent.get(id)?.since ?? now) >= this.settings.pageAfterMs;

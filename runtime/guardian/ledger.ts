@@ -1,6 +1,6 @@
 /**
- * The cutover's ledger: one Nomad variable an entry, created only where there is
- * none (check-and-set 0), so nothing is ever rewritten.
+ * The cutover's append-only ledger. Each entry is a Nomad variable, created with check-and-set index 0 so that it never
+ * overwrites another.
  */
 import { Backlog } from "./backlog";
 import { call, describe, parsed, type Answer } from "./http";
@@ -12,20 +12,20 @@ export interface Entry {
 }
 
 export interface NomadApi {
-  /** base URL of an agent */
+  /** Base URL of a Nomad agent. */
   address?: string;
-  /** the task API's unix socket; goes before the address */
+  /** Unix socket of Nomad's Task API. Takes precedence over `address`. */
   socketPath?: string;
-  /** the workload identity */
+  /** The task's workload identity token. */
   token: string;
 }
 
-/** A Nomad variable. */
+/** Response body of Nomad's GET /v1/var/:path. */
 export interface Variable {
   Items?: Record<string, string>;
 }
 
-/** Enough for a day of verdicts that change every few minutes. Entries are small. */
+/** Queue limit, enough for a day of verdicts that change every few minutes. Entries are small. */
 const MOST_WAITING = 500;
 const TIMEOUT_MS = 10_000;
 
@@ -38,7 +38,7 @@ export class Ledger {
   private count = 0;
   readonly backlog: Backlog<Entry>;
 
-  /** @param settings writer: name of this guardian among those that write to the folder */
+  /** @param settings `writer` distinguishes this guardian from others that write to the same folder. */
   constructor(
     { folder, namespace, writer }: { folder: string; namespace: string; writer: string },
     private readonly nomad: NomadApi,
@@ -51,7 +51,7 @@ export class Ledger {
     this.log = log;
     this.backlog = new Backlog((entry: Entry) => this.write(entry), {
       limit: MOST_WAITING,
-      // A summary repeats the entries around it.
+      // Drop summaries first, because they repeat information from the neighbouring entries.
       expendable: (entry) => entry.items.kind === "summary",
       onFailure: (error) =>
         log(
@@ -76,8 +76,8 @@ export class Ledger {
   }
 
   /**
-   * Creates the entry's variable. If the same entry is already there, an earlier
-   * answer was lost. If another entry has the name, this one gets the next free name.
+   * Creates an entry's Nomad variable. If the same entry already exists, an earlier write succeeded but its response
+   * was lost. If a different entry has the name, uses the next free name.
    */
   private async write(entry: Entry): Promise<void> {
     for (let name = entry.path, n = 2; ; name = `${entry.path}-${n}`, n += 1) {

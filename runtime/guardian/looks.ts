@@ -1,6 +1,9 @@
-/** Looks at each of some jobs, unless that is not due yet or still goes on. */
+/** Throttles periodic checks of Nomad jobs. */
 
-/** @param intervalMs no two looks are closer */
+/**
+ * Returns a function that checks all jobs in parallel. That function does nothing if its previous run is still in
+ * progress, or started less than `intervalMs` ago.
+ */
 export function looks(
   ids: readonly string[],
   intervalMs: number,

@@ -1,11 +1,11 @@
 /**
- * The cutover's guardian: keeps judging the roll-back triggers while a cutover is
- * watched. Runs on Bun and on Node 20 and later, and depends on nothing else.
+ * Entry point of the guardian, which continuously evaluates the cutover's rollback triggers. Runs on Bun and on Node 20
+ * or later, without dependencies.
  *
- *   bun guardian.mjs SETTINGS.json
+ * Usage: bun guardian.mjs SETTINGS.json
  *
- * Secrets come by environment: API_TOKEN, those of destination.mjs, and the tokens of its
- * workload identity, NOMAD_TOKEN and CONSUL_HTTP_TOKEN.
+ * Secrets come from environment variables: API_TOKEN, those listed in `ALERT_SECRETS`, and the workload identity tokens
+ * NOMAD_TOKEN and CONSUL_HTTP_TOKEN.
  */
 import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
@@ -15,7 +15,10 @@ import { serve } from "./metrics";
 import { HALT_CHECK_INTERVAL_MS } from "./trading-halt";
 import { Watch, type Settings } from "./watch";
 
-/** Entries that are not delivered by then are lost: Nomad kills the guardian ten seconds after the signal. */
+/**
+ * Time allowed at shutdown to deliver queued ledger entries and alerts; the rest are lost. Nomad kills the guardian ten
+ * seconds after the stop signal.
+ */
 const LAST_DELIVERY_MS = 5_000;
 
 function required(name: string): string {
@@ -28,7 +31,7 @@ const secrets = ["API_TOKEN", ...ALERT_SECRETS, "NOMAD_TOKEN", "CONSUL_HTTP_TOKE
   .map((name) => process.env[name] ?? "")
   .filter((secret) => secret.length > 0);
 
-/** One JSON object a line. Tokens in the message are hidden. */
+/** Logs one JSON object per line, with tokens redacted from the message. */
 function log(level: string, message: string): void {
   const clean = secrets.reduce((text, secret) => text.replaceAll(secret, "[token]"), message);
   console.log(JSON.stringify({ at: new Date().toISOString(), level, message: clean }));

@@ -1,13 +1,19 @@
-/** Alerts of Prometheus, on their way to the environment's destination: when it fires, daily while it lasts, and when it resolves. */
+/**
+ * Forwards Prometheus alerts to the environment's alert destination: when an alert fires, daily while it lasts, and
+ * when it resolves.
+ */
 import type { IncomingMessage } from "node:http";
 import { parsed } from "./http";
 
-/** Of what Prometheus sends at once. */
+/** Size limit for one request from Prometheus. */
 const MOST_BYTES = 2 ** 20;
-/** A certificate warns for a month; one message is easily forgotten. */
+/**
+ * A firing alert repeats daily, because a certificate expiry warning lasts a month and a single message is easily
+ * forgotten.
+ */
 const REPEAT_MS = 86_400_000;
 
-/** As Prometheus posts them to /api/v2/alerts. */
+/** An alert in the format that Prometheus posts to /api/v2/alerts. */
 export interface Measured {
   labels: Record<string, string>;
   annotations?: Record<string, string>;
@@ -15,17 +21,17 @@ export interface Measured {
 }
 
 export class MeasuredAlerts {
-  /** Those that were told, and when each ends unless it is heard of again. */
+  /** Forwarded alerts, by label set. Each expires at `end` unless Prometheus sends it again. */
   private readonly told = new Map<string, { end: number; sentAt: number }>();
 
-  /** @param isCovered whether an outage has already paged for it */
+  /** @param isCovered Returns whether an outage page already covers the alert with these labels. */
   constructor(
     private readonly now: () => number,
     private readonly tell: (severity: string, summary: string, facts: Record<string, string>) => void,
     private readonly isCovered: (labels: Record<string, string>) => boolean = () => false,
   ) {}
 
-  /** @returns status of the answer */
+  /** Handles a request from Prometheus, and returns the HTTP status for the response. */
   async take(request: IncomingMessage): Promise<number> {
     let text = "";
     for await (const chunk of request) {

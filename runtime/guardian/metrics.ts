@@ -1,10 +1,10 @@
-/** /healthz and /metrics, and where Prometheus brings its alerts. */
+/** The guardian's HTTP server. Serves /healthz and /metrics, and receives alerts from Prometheus. */
 import { createServer, type Server } from "node:http";
 import type { Halt } from "./halt-record";
 import type { MeasuredAlerts } from "./measured";
 import type { Judgement } from "./verdict";
 
-/** Times are seconds since 1970. */
+/** Help texts of the backup metrics. Timestamps are in seconds since the Unix epoch. */
 const BACKUP_HELP: Readonly<Record<string, string>> = {
   age_seconds: "Age of the newest backup's recovery point",
   last_success: "Time at which the newest backup was stored",
@@ -26,21 +26,21 @@ export interface Reading {
   gauges: Readonly<Record<string, number>>;
   counters: Readonly<Record<string, number>>;
   switches: { workerOwner: string; traffic: string };
-  /** gauges of the newest backup */
+  /** Backup gauges, keyed by metric name without prefix. */
   backup: Readonly<Record<string, number>>;
-  /** by job */
+  /** Number of requested evaluations and of nodes without a live allocation, by system job ID. */
   systemJobs: { evaluations: Readonly<Record<string, number>>; failed: Readonly<Record<string, number>> };
-  /** by job */
+  /** Number of reverts after a failed deployment, by job ID. */
   revivals: Readonly<Record<string, number>>;
-  /** copies that were moved, by job */
+  /** Number of replicas moved by rebalancing, by job ID. */
   spread: Readonly<Record<string, number>>;
-  /** that are deployed, by job */
+  /** Deployed version, by job ID. */
   versions: Readonly<Record<string, number>>;
-  /** that are at work */
+  /** Kinds of the procedures that are running, such as "cutover". */
   procedures: readonly string[];
-  /** ids of reported causes and symptoms */
+  /** IDs of the reported outage causes and symptoms. */
   outages?: readonly string[];
-  /** null: trading is not halted; absent: not known yet */
+  /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
   tradingHalt?: Halt | null;
 }
 
@@ -50,7 +50,7 @@ function haltSamples(halt: Reading["tradingHalt"]): [string, number][] {
   return [[`since=${quote(halt.since)},reason=${quote(halt.reason)}`, 1]];
 }
 
-/** @returns Prometheus text format 0.0.4 */
+/** Formats the guardian's metrics in Prometheus text format 0.0.4. */
 export function metricsText(reading: Reading): string {
   const triggers = Object.entries(reading.triggers);
   const family = (name: string, type: string, help: string, samples: [string, number][]): string[] => [
@@ -154,8 +154,8 @@ export function metricsText(reading: Reading): string {
 }
 
 /**
- * @param port 0: any free one
- * @returns once it listens
+ * Starts the guardian's HTTP server, and resolves once it is listening.
+ * @param port Use 0 for any free port.
  */
 export function serve(
   port: number,

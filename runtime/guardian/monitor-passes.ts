@@ -1,19 +1,32 @@
 /**
- * Detects a second worker by the app's data source monitor. Ingestion runs cannot show one: the app starts them under a lock.
- * The monitor takes no lock, runs only on the worker's timer, and first fires a whole interval after the worker starts.
- * Restarts and failovers therefore only lengthen the time between passes, while two workers leave two interleaved series.
+ * Detects a second worker from the passes (periodic runs) of the app's data source monitor. Ingestion runs cannot
+ * reveal one, because the app starts them under a lock. The monitor takes no lock, runs only on the worker's timer, and
+ * first fires a full interval after the worker starts. Restarts and failovers therefore only lengthen the time between
+ * passes, while two workers produce two interleaved series.
  */
 
 const MINUTE_MS = 60_000;
-/** The app's default interval. */
+/** The app's default interval between monitor passes. */
 const DEFAULT_INTERVAL_MS = 5 * MINUTE_MS;
-/** In intervals. A pass reads the store before it takes its timestamp. */
+/**
+ * Tolerance for a pass's timestamp, as a fraction of the interval. Timestamps vary because a pass reads the store
+ * first.
+ */
 const JITTER = 0.1;
-/** Well below a minute, the step between the intervals that the app accepts. */
+/**
+ * Upper limit of the timestamp tolerance. Well below one minute, the smallest difference between intervals that the app
+ * accepts.
+ */
 const MAX_JITTER_MS = 20_000;
-/** In intervals. Four passes of one worker span at least 2, however they are delayed; those of two workers reach 1.5 or less. */
+/**
+ * Longest span, in intervals, of four passes that indicate two workers. One worker's passes span at least 2, however
+ * they are delayed; two workers' passes span as little as 1.5 or less.
+ */
 const MAX_SPAN = 1.75;
-/** In intervals. Two workers repeat the pattern every interval, so evidence must outlast one. */
+/**
+ * Minimum time, in intervals, to keep interleaved passes. Two workers repeat the pattern every interval, so the
+ * evidence must last longer than that.
+ */
 const MIN_RETENTION = 1.25;
 
 export interface StatusRow {
@@ -25,17 +38,18 @@ export interface StatusRow {
 
 export class MonitorPasses {
   private previous: StatusRow | undefined;
-  /** The last four passes, by their worker's clock. */
+  /** Timestamps of the last four passes, according to the clock of the worker that ran each. */
   private recent: number[] = [];
-  /** Interleaved passes, and when each was last recognized. */
+  /** Maps the timestamp of each interleaved pass to the time when it was last detected. */
   private readonly interleaved = new Map<number, number>();
 
-  /** @param intervalMs the interval of the worker's data source monitor */
+  /** @param intervalMs Interval of the worker's data source monitor. */
   constructor(private readonly intervalMs: number = DEFAULT_INTERVAL_MS) {}
 
   /**
-   * A pass rewrites `updated_at` of every source. The only other writer of the source `trades`, an order, also moves `last_seen_at`.
-   * @param rows response of GET /data-sources/status
+   * Records a monitor pass if the `trades` source shows a new one. A pass rewrites `updated_at` of every source. The
+   * only other write to `trades`, an order, also changes `last_seen_at`.
+   * @param rows Response of GET /data-sources/status.
    */
   observe(rows: readonly (StatusRow | null)[], now: number): void {
     const row = rows.find((each) => each?.source_type === "trades");
@@ -55,7 +69,7 @@ export class MonitorPasses {
     if (isInterleaved(this.recent, this.intervalMs)) for (const pass of this.recent) this.interleaved.set(pass, now);
   }
 
-  /** Passes of two workers that were recognized in the window: 0 for one worker. */
+  /** Returns the number of interleaved passes detected within the window, which is 0 for a single worker. */
   count(windowMs: number, now: number): number {
     const from = now - Math.max(windowMs, MIN_RETENTION * this.intervalMs);
     for (const [pass, seenAt] of this.interleaved) if (seenAt <= from) this.interleaved.delete(pass);
@@ -63,13 +77,14 @@ export class MonitorPasses {
   }
 }
 
-/** Whether four passes are A, B, A, B of two timers. */
+/** Returns whether four passes alternate between two timers (A, B, A, B). */
 function isInterleaved(passes: readonly number[], intervalMs: number): boolean {
   if (passes.length < 4) return false;
   const [a1, b1, a2, b2] = passes;
   const near = (ms: number, expected: number) =>
     Math.abs(ms - expected) <= Math.min(JITTER * intervalMs, MAX_JITTER_MS);
-  // The app takes whole minutes. One worker configured with half the expected interval would leave the same passes.
+  // The app's interval is in whole minutes. If half the expected interval is also a valid setting, one worker
+  // configured with it would produce the same passes.
   const ambiguous = intervalMs % (2 * MINUTE_MS) === 0 && near(b1 - a1, intervalMs / 2);
   return (
     near(a2 - a1, intervalMs) && near(b2 - b1, intervalMs) && Math.abs(b2 - a1) <= MAX_SPAN * intervalMs && !ambiguous

@@ -1,4 +1,4 @@
-/** Jobs of the namespace. The guardian reads and repairs them with its workload identity. */
+/** Nomad API client with which the guardian reads and repairs the namespace's jobs, using its workload identity. */
 import type { Allocation } from "./allocations";
 import { call, parsed, type Answer } from "./http";
 import type { NomadApi } from "./ledger";
@@ -56,8 +56,8 @@ export class NomadJobs {
   }
 
   /**
-   * Nodes that take work.
-   * @param names of our nodes, where the cluster has others
+   * Returns the nodes that are ready, eligible and not draining.
+   * @param names Restricts the result to these nodes, for clusters that have other clients.
    */
   async takingNodes(names?: readonly string[]): Promise<Node[]> {
     const nodes = (await this.get<Node[]>("/v1/nodes")) ?? [];
@@ -67,17 +67,17 @@ export class NomadJobs {
     );
   }
 
-  /** The newest one. */
+  /** Returns a job's latest deployment. */
   deployment(id: string): Promise<Deployment | undefined> {
     return this.get(`/v1/job/${encodeURIComponent(id)}/deployment`);
   }
 
-  /** Newest first. */
+  /** Returns a job's versions, newest first. */
   async versions(id: string): Promise<JobVersion[]> {
     return (await this.get<{ Versions?: JobVersion[] }>(`/v1/job/${encodeURIComponent(id)}/versions`))?.Versions ?? [];
   }
 
-  /** As `nomad job eval -force-reschedule` does. */
+  /** Forces a job evaluation, like `nomad job eval -force-reschedule`. */
   evaluate(id: string): Promise<void> {
     return this.send("POST", `/v1/job/${encodeURIComponent(id)}/evaluate`, "of the evaluation", {
       JobID: id,
@@ -86,20 +86,21 @@ export class NomadJobs {
     });
   }
 
-  /** Nomad then places it again, by the job's own rules. */
+  /** Stops an allocation. Nomad then places a replacement according to the job's scheduling rules. */
   stop(allocation: string): Promise<void> {
     return this.send("POST", `/v1/allocation/${allocation}/stop`, "that stops an allocation", {});
   }
 
   /**
-   * Registers a former version again, with its own deployment, as `nomad job revert` does. After an earlier revert the two may
-   * be equal. Nomad makes no new version of an equal one, unless the present one is tagged: it has a tag during the revert.
-   * @throws when another client has changed the job meanwhile: the present version is not `from`
+   * Reverts a job to an earlier version with a new deployment, like `nomad job revert`. After a previous revert the two
+   * versions may be identical, and Nomad then creates a new version only if the current one is tagged. The current
+   * version is therefore tagged during the revert.
+   * @throws If the current version is not `from`, because another client has changed the job.
    */
   async revert(id: string, { from, to, tag }: { from: number; to: number; tag: string }): Promise<void> {
     const path = `/v1/job/${encodeURIComponent(id)}`;
     const untag = () => this.request("DELETE", `${path}/versions/${tag}/tag`);
-    // A guardian that died here has left its tag.
+    // Remove any tag left by a guardian that died during a revert.
     await untag();
     await this.send("POST", `${path}/versions/${tag}/tag`, "of a version's tag", {
       Version: from,
@@ -116,12 +117,12 @@ export class NomadJobs {
     }
   }
 
-  /** @returns undefined: there is no such thing */
+  /** Returns the JSON body of a GET request, or undefined if the resource does not exist. */
   async get<T>(path: string): Promise<T | undefined> {
     const { status, text } = await this.request("GET", path);
     if (status === 404) return undefined;
     const body = status === 200 ? parsed<T | null>(text) : undefined;
-    // A job that was never deployed has the deployment null.
+    // Nomad returns null as the deployment of a job that was never deployed.
     if (body === null && path.endsWith("/deployment")) return undefined;
     if (body === undefined || body === null) throw new Error(`GET of ${path} answered ${status}${hint(status)}`);
     return body;

@@ -10,49 +10,52 @@ import { provesFreshness } from "./runs";
 import type { Access, Settings } from "./watch";
 
 export interface Endpoint {
-  /** of its finding: "node:server-1", "service:postgres", "vault", "api" */
+  /**
+   * ID of the finding that is reported when this endpoint is down, such as "node:server-1", "service:postgres", "vault"
+   * or "api".
+   */
   id: string;
   title: string;
   url: string;
-  /** users reach it through the gateway */
+  /** Whether users reach this endpoint through the gateway. */
   gateway?: boolean;
 }
 
 export interface OutageSettings {
   endpoints: readonly Endpoint[];
   workerJob: string;
-  /** makes the gateway read from Nomad, wherever traffic goes */
+  /** HTTP header that makes the gateway route a request to Nomad's services, regardless of the traffic switch. */
   sideHeader: string;
-  /** of Nomad, which holds the open incidents */
+  /** Path of the Nomad variable that stores the open incidents. */
   variable: string;
   checkIntervalMs: number;
   pageAfterMs: number;
   resolveAfterMs: number;
-  /** of a worker that streams market data */
+  /** Longest allowed time without new market data. Set only if the worker streams market data. */
   maxSilenceMs?: number;
 }
 
-/** values are the last that were read successfully */
+/** Results of the health checks. Each value comes from the last successful read. */
 export interface Observation {
-  /** by check; a check that has not finished yet has no entry */
+  /** Latest error of each check, by check ID. A check that has never finished has no entry. */
   errors: Record<string, string | undefined>;
   owner?: string;
   traffic?: string;
   leaseHeld?: boolean;
-  /** according to Nomad */
+  /** Names of the nodes that Nomad reports as down or disconnected. */
   nodesDown: string[];
-  /** what Nomad says about the worker's job */
+  /** Description of the worker job's state in Nomad, while no worker holds the lease. */
   workerState?: string;
-  /** by the app's own thresholds */
+  /** Whether market data is fresh according to the app's own thresholds. */
   fresh?: boolean;
   dataChangedAt: number;
-  /** market data has changed since the first read */
+  /** Whether market data has changed since the first read. */
   dataAdvanced?: boolean;
-  /** its reason, while it is on */
+  /** The kill switch's reason, or undefined while the switch is off. */
   killSwitch?: string;
 }
 
-/** @param id of a check */
+/** Returns whether the health check with this ID covers a data plane service. */
 const isDataPlane = (id: string): boolean => id.startsWith("service:");
 
 export class Observer {
@@ -88,7 +91,7 @@ export class Observer {
     };
   }
 
-  /** Starts each check that is not still running. */
+  /** Starts every health check that is not already running, and waits for the results. */
   async poll(): Promise<void> {
     const idle = Object.keys(this.checks).filter((id) => !this.running.has(id));
     await Promise.all(
@@ -100,7 +103,7 @@ export class Observer {
     );
   }
 
-  /** Brings `dataPlaneDownAt` up to date. */
+  /** Runs the data plane's health checks now, to update `dataPlaneDownAt`. */
   async checkDataPlane(): Promise<void> {
     await Promise.all(
       Object.keys(this.checks)
@@ -109,14 +112,14 @@ export class Observer {
     );
   }
 
-  /** @returns its error */
+  /** Runs one health check, and returns its error message, or undefined if it passes. */
   private async check(id: string): Promise<string | undefined> {
     const error = await this.checks[id]().then(() => undefined, describe);
     if (error && isDataPlane(id)) this.dataPlaneDownAt = this.now();
     return error;
   }
 
-  /** @returns whether every check has finished at least once */
+  /** Returns whether every health check has finished at least once. */
   complete(): boolean {
     return Object.keys(this.checks).every((id) => id in this.latest.errors);
   }
@@ -146,7 +149,7 @@ export class Observer {
 
   private async readNomad(): Promise<void> {
     const nodes = (await this.nomad.get<Node[]>("/v1/nodes")) ?? [];
-    // A replaced machine leaves a dead entry with the same name.
+    // A replaced machine leaves a down node entry with the same name, so a name is down only if all its entries are.
     const up = nodes.filter(({ Status }) => !["down", "disconnected"].includes(Status)).map(({ Name }) => Name);
     this.latest.nodesDown = nodes.map(({ Name }) => Name).filter((name) => !up.includes(name));
     this.latest.workerState =
@@ -178,7 +181,7 @@ export class Observer {
   }
 
   private async readKillSwitch(): Promise<void> {
-    // This route creates the configuration if there is none, which must not happen before the data has moved.
+    // GET /agent/config creates the configuration if there is none, which must not happen before the data has moved.
     if (this.latest.owner !== "nomad" || this.claims.inDowntime()) return void (this.latest.killSwitch = undefined);
     const config = await this.readApi<AgentConfig>("/agent/config");
     this.latest.killSwitch = config.kill_switch ? config.kill_switch_reason || "no reason given" : undefined;

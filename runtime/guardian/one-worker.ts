@@ -1,6 +1,7 @@
 /**
- * Two workers ingest and reconcile everything twice, so the data that orders rely on may be wrong. The guardian cannot stop
- * a worker that was started without the lease, so it turns the app's kill switch on.
+ * Halts trading when two workers run. Two workers ingest and reconcile everything twice, so the data that orders rely
+ * on may be wrong. The guardian cannot stop a worker that was started without the lease, so it turns on the app's kill
+ * switch.
  */
 import { BREAKER_REASON, FALLBACK_CONFIG, type AgentConfig, type KillSwitch } from "./halt-record";
 import { call, describe, parsed } from "./http";
@@ -12,13 +13,16 @@ export type SwitchHolder = "off" | "guardian" | "breaker" | "operator";
 
 export class OneWorker {
   private readonly headers: Record<string, string>;
-  /** What was last reported about the current pair of workers. */
+  /** The last reported outcome of halting trading for the current pair of workers. */
   private halted: "no" | "failed" | "yes" = "no";
-  /** `held` until an operator clears the switch; `due` while it has to be set; `unknown` after a start, as a halt outlives the process. */
+  /**
+   * State of the guardian's hold on the kill switch: `held` until an operator clears the switch, `due` while the switch
+   * must be set again, and `unknown` after startup, because a halt outlives the process.
+   */
   private hold: "unknown" | "none" | "held" | "due" = "unknown";
   private busy = false;
 
-  /** @param tell told once of each thing */
+  /** @param sendAlert Called once for each change of state. */
   constructor(
     private readonly settings: { api: string; readTimeoutMs: number },
     apiToken: string,
@@ -27,15 +31,19 @@ export class OneWorker {
     this.headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
   }
 
-  /** Called after each round. */
+  /**
+   * Halts trading if the duplicate worker trigger fails, and otherwise maintains an existing halt. Called after each
+   * round.
+   */
   async look(duplicates: Judgement | undefined, owner: string): Promise<void> {
     if (this.busy || duplicates === undefined) return;
     this.busy = true;
     try {
-      // With `missingData: "fail"` a verdict also fails without a value: that is unreadable data, not a second worker.
+      // With `missingData: "fail"`, a verdict can fail without a value. That indicates unreadable data, not a second
+      // worker.
       if (duplicates.verdict === "fail" && duplicates.value !== null)
         return await this.haltAndAlert(duplicates.reason, owner);
-      // A failure leaves `hold` as it is for the next round, and an API that is down has its own alert.
+      // Errors are ignored: `hold` is kept for the next round, and an API outage has its own alert.
       await this.keepHalt(owner).catch(() => undefined);
       if (duplicates.verdict !== "pass" || this.halted === "no") return;
       this.halted = "no";
@@ -77,7 +85,10 @@ export class OneWorker {
     }
   }
 
-  /** Takes the switch back from the circuit breaker, so that only an operator ends a halt. */
+  /**
+   * Sets the kill switch again if the circuit breaker has overwritten its reason, so that only an operator can end the
+   * halt.
+   */
   private async keepHalt(owner: string): Promise<void> {
     // Reading the configuration creates one if there is none, which must not happen before the data has moved.
     if (this.hold === "none" || (this.hold === "unknown" && owner !== "nomad")) return;
@@ -87,7 +98,10 @@ export class OneWorker {
     else this.hold = holder === "off" ? "none" : "held";
   }
 
-  /** @throws when the switch cannot be read */
+  /**
+   * Returns who turned the kill switch on, or "off".
+   * @throws If the switch cannot be read.
+   */
   private async readSwitch(): Promise<SwitchHolder> {
     const config = await this.ask<AgentConfig>("GET", "/agent/config");
     if (config.id === FALLBACK_CONFIG || typeof config.kill_switch !== "boolean")
@@ -102,8 +116,8 @@ export class OneWorker {
   }
 
   /**
-   * @returns the agents whose kill switch is on now
-   * @throws when the API does not do it
+   * Turns on the kill switch of every agent, and returns the agents' IDs.
+   * @throws If the API does not turn it on.
    */
   private async setSwitch(): Promise<string[]> {
     if (this.hold === "held") this.hold = "due";

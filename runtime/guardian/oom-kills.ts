@@ -1,11 +1,12 @@
 /**
- * Out-of-memory kills in an allocation's task events. Used by the guardian and the CLI.
+ * Finds out-of-memory kills in an allocation's task events. Used by the guardian and the CLI.
  *
- * Nomad's Docker driver sets `oom_killed` on the Terminated event if Docker saw the kill of any process in the container.
- * With cgroup v2 Docker can miss it. Only exit code 137 then remains, which drain.sh and the lease program pass on.
+ * Nomad's Docker driver sets `oom_killed` on the Terminated event if Docker saw the kill of any process in the
+ * container. With cgroup v2, Docker can miss the kill. The only evidence is then exit code 137, which drain.sh and the
+ * lease program propagate.
  */
 
-/** `Time` is in nanoseconds */
+/** A Nomad task event. `Time` is in nanoseconds. */
 export interface TaskEvent {
   Type: string;
   Time?: number;
@@ -24,13 +25,13 @@ export interface OomKill {
   task: string;
   allocation: string;
   node: string;
-  /** milliseconds since the epoch */
+  /** Time of the kill, in milliseconds since the epoch. */
   at: number;
-  /** false for a SIGKILL that Nomad neither sent nor attributes to memory */
+  /** Whether Nomad attributes the kill to memory. False for an unexplained SIGKILL that Nomad did not send. */
   confirmed: boolean;
-  /** whether the task has started again in this allocation */
+  /** Whether the task has since restarted in the same allocation. */
   restarted: boolean;
-  /** the environment's field for the limit; undefined where the job fixes it */
+  /** The environment field that sets the task's memory limit, or undefined if the job hard-codes the limit. */
   field: string | undefined;
 }
 
@@ -49,9 +50,12 @@ const RESOURCE_KEYS: Readonly<Record<string, string>> = {
   "gvfx-convex/convex": "convex",
 };
 
-/** Always `memoryMax`: memory oversubscription is on, so it also lifts a limit that `memory` alone has set. */
+/**
+ * Returns the environment field that raises a task's memory limit. The field is always `memoryMax`: memory
+ * oversubscription is enabled, so it also raises a limit that was set by `memory` alone.
+ */
 export function findMemoryField(job: string, task: string): string | undefined {
-  // The task of a service that is only a record in contracts/services.ts has its job's name.
+  // For a service that is defined only by a record in contracts/services.ts, the task has the same name as the job.
   const key =
     task === job
       ? job.replace(/^gvfx-/, "").replace(/-(.)/g, (_, letter) => letter.toUpperCase())
@@ -60,8 +64,8 @@ export function findMemoryField(job: string, task: string): string | undefined {
 }
 
 /**
- * Nomad keeps ten events per task, so earlier kills are missing.
- * @returns oldest first for each task
+ * Returns an allocation's out-of-memory kills, oldest first for each task. Nomad keeps ten events per task, so earlier
+ * kills are missing.
  */
 export function findOomKills({ ID, JobID, NodeName, TaskStates }: Allocation): OomKill[] {
   return Object.entries(TaskStates ?? {}).flatMap(([task, { Events }]) => {
@@ -90,7 +94,7 @@ export function findOomKills({ ID, JobID, NodeName, TaskStates }: Allocation): O
   });
 }
 
-/** @returns what happened and the fix, in one line */
+/** Formats an out-of-memory kill and its fix as one line. */
 export function formatOomKill({ task, confirmed, field }: OomKill): string {
   const what = confirmed ? "ran out of memory and was killed" : "was killed by SIGKILL, possibly for lack of memory";
   const fix = field ? `raise ${field}` : "raise its limit in the job's specification (no environment field sets it)";

@@ -1,4 +1,7 @@
-/** Pages for whatever stops ingestion, trading or serving. Needs neither Prometheus nor a finished round of the rollback triggers. */
+/**
+ * Pages for outages that stop ingestion, trading or serving. Depends neither on Prometheus nor on a completed round of
+ * the rollback triggers.
+ */
 import { blocksData, judgeTrading, listFindings, type Finding } from "./findings";
 import { describe } from "./http";
 import { Incident, type Notify, type OpenIncident } from "./incident";
@@ -14,12 +17,13 @@ interface StoredState {
   announced?: Announcement;
 }
 
-/** Error ratios cover five minutes, so they outlast an outage by that much. */
+/** How long after an outage high error ratios are attributed to it. The ratios cover a five-minute window. */
 const AFTERMATH_MS = 360_000;
 
 /**
- * A container can outlive its allocation when the engine crashes. Nomad then revokes its token, removes its socket and starts
- * another guardian. This one would report healthy servers as down.
+ * Returns whether this guardian's container has outlived its allocation, which can happen when Docker crashes. Nomad
+ * then revokes the token, removes the socket and starts another guardian. The orphan would report healthy servers as
+ * down.
  */
 const isOrphaned = ({ consul = "", nomad = "" }: Observation["errors"]): boolean =>
   consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
@@ -29,18 +33,21 @@ export class Outages {
   private readonly now: () => number;
   private readonly log: Runtime["log"];
   private readonly outage: Incident;
-  /** Separate, because the operator may leave the kill switch on for days. */
+  /** The kill switch has a separate incident, because the operator may leave it on for days. */
   private readonly halt: Incident;
-  /** A legacy worker may run without the lease: only a sign of life that it has shown can be missed. */
+  /**
+   * Signs of life to expect from the legacy worker. It may run without the lease, so only signs that it has already
+   * shown are expected.
+   */
   private legacy = { lease: false, data: false };
   findings: Finding[] = [];
   trading: ReturnType<typeof judgeTrading> | undefined;
   private dataExpectedSince: number;
   private legacyUnleasedSince: number;
   private stoppedAt = -Infinity;
-  /** Since it started, this guardian has seen a healthy platform, or one whose faults were all reported. */
+  /** Whether this guardian has, since it started, seen the platform either healthy or with all faults reported. */
   caughtUp = false;
-  /** The state as Nomad has it; undefined until it was read. */
+  /** The incident state as stored in the Nomad variable, or undefined until it has been read. */
   private stored: string | undefined;
   private syncing = false;
   private syncError = "";
@@ -73,16 +80,18 @@ export class Outages {
       ...expected,
       silentMs: now - Math.max(seen.dataChangedAt, this.dataExpectedSince),
     });
-    // A worker gets the whole limit to reconnect. Silence that was already reported ends only with new data.
+    // Restart the silence timer, so that the worker gets the full limit to reconnect. Silence that was already reported
+    // ends only when new data arrives.
     if (
       (state.downtime || seen.owner !== "nomad" || this.findings.some(blocksData)) &&
       !this.outage.open?.paged.includes("data")
     )
       this.dataExpectedSince = now;
     this.outage.update(this.findings, state);
-    // Waits for the previous guardian's last announcement, unless Nomad cannot provide it.
+    // Announce a halt only after the previous guardian's last announcement has been read from Nomad, or that read has
+    // failed.
     if (this.stored !== undefined || this.syncError) this.tradingHalt.announce();
-    // An operator's halt has its own alert.
+    // A halt that the operator ordered has its own alert.
     const ordered = this.tradingHalt.halt !== undefined;
     this.halt.update(
       seen.killSwitch && !ordered
@@ -105,7 +114,10 @@ export class Outages {
     this.trading = trading;
   }
 
-  /** A dead worker's lease and fresh data outlast a short power cut, so only new data shows that a worker runs. */
+  /**
+   * Returns whether the guardian still needs new market data as proof that a worker runs. After a short power cut, a
+   * dead worker's lease is still held and its data is still fresh.
+   */
   private awaitsData({ owner, dataAdvanced }: Observation): boolean {
     const streams = owner === "nomad" && this.settings.maxSilenceMs !== undefined;
     return streams && !dataAdvanced && !this.findings.some((finding) => finding.id === "data" || blocksData(finding));
@@ -122,36 +134,35 @@ export class Outages {
     };
   }
 
-  /** @returns whether a reported or planned outage accounts for high error ratios and old feeds */
+  /** Returns whether a reported or planned outage explains high error ratios and stale feeds. */
   explainsErrors(): boolean {
     return this.now() - this.stoppedAt < AFTERMATH_MS || this.findings.some(({ plannable }) => plannable);
   }
 
-  /**
-   * @param labels of a Prometheus alert
-   * @returns whether it would repeat a page
-   */
+  /** Returns whether the Prometheus alert with these labels would duplicate an outage page. */
   covers({ alertname, node }: Record<string, string>): boolean {
     if (alertname === "NodeAway")
       return this.outage.open?.causes.some((id) => id === `node:${node}` || id === "consul") ?? false;
     return alertname === "Outage" || (["ErrorsForUsers", "FeedsSilent"].includes(alertname) && this.explainsErrors());
   }
 
-  /** @returns why the guardian cannot see the platform */
+  /** Returns why the guardian cannot observe the platform, or undefined if it can read both Consul and Nomad. */
   blindSpot(): string | undefined {
     const { errors } = this.observer.latest;
     const id = ["consul", "nomad"].find((name) => !(name in errors) || errors[name]);
     return id && `${id} cannot be read`;
   }
 
-  /** @returns ids of the reported findings that still hold */
+  /** Returns the IDs of the reported findings that have not recovered. */
   reading(): string[] {
     return [...(this.outage.open?.paged ?? []), ...(this.halt.open?.paged ?? [])];
   }
 
   /**
-   * Keeps open incidents in a Nomad variable, so that a replacement guardian resolves them instead of paging again.
-   * @param delivered no alert is queued; a page that is stored but not delivered could be lost
+   * Stores open incidents in a Nomad variable, so that a replacement guardian resolves them instead of paging again.
+   * The first call loads them instead.
+   * @param delivered Whether the alert queue is empty. Nothing is stored otherwise, because a page that is stored but
+   * not delivered could be lost.
    */
   async sync(delivered: boolean): Promise<void> {
     if (this.syncing) return;

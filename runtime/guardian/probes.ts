@@ -1,17 +1,21 @@
-/** Health checks of single endpoints. */
+/** Health checks for individual HTTP and Postgres endpoints. */
 import { connect } from "node:net";
 import { call } from "./http";
 
-/** Postgres answers an SSLRequest with one byte, before any login. A frozen server still accepts connections. */
+/**
+ * Postgres's SSLRequest message, to which a server responds with one byte before authentication. A TCP check is not
+ * enough, because a frozen server still accepts connections.
+ */
 const SSL_REQUEST = Buffer.from("0000000804d2162f", "hex");
 
 /**
- * @param url http, https or postgres
- * @throws unless it is healthy
+ * Checks the health of an http, https or postgres URL.
+ * @throws If the endpoint is unhealthy.
  */
 export async function checkEndpoint(url: string, timeoutMs: number): Promise<void> {
   if (url.startsWith("postgres:")) return checkPostgres(new URL(url), timeoutMs);
-  // Nomad and Vault have private CAs. No credential is sent, and only the status is read.
+  // Skip TLS verification, because Nomad and Vault have private CAs. No credential is sent, and only the status is
+  // read.
   const { status } = await call(url, { timeoutMs, verifyTls: false });
   if (status >= 500) throw new Error(`status ${status}`);
 }

@@ -1,14 +1,17 @@
 /**
- * The in-cluster part of the roll-back, by check-and-set on Consul's keys: first it
- * takes the worker from Nomad, then the traffic. The new owner is `nobody`, not `legacy`:
- * the operator starts the legacy worker, after proof that Nomad's is gone.
+ * Performs the in-cluster part of a rollback with check-and-set writes to Consul: first the worker owner, then the
+ * traffic switch. The new owner is `nobody`, not `legacy`, because the operator starts the legacy worker after
+ * confirming that Nomad's worker has stopped.
  */
 import { call, parsed, type Answer } from "./http";
 
-/** Flags of the key, set in the same write. By them a guardian that died between the two steps finishes the roll-back. "GV" and "RB" in ASCII. */
+/**
+ * Consul KV flags value ("GVRB" in ASCII) that marks a key as written by a guardian's rollback. It lets the next
+ * guardian finish a rollback that was interrupted between its two writes.
+ */
 export const ROLLED_BACK_BY_GUARDIAN = 0x47565242;
 
-/** How often a key is read again when another client changes it at the same moment. After that, the next round tries. */
+/** Maximum check-and-set attempts while another client keeps changing a key. After that, the next round retries. */
 const TRIES = 3;
 const TIMEOUT_MS = 5_000;
 
@@ -26,7 +29,7 @@ export interface Move {
 
 /** An entry of Consul's KV store. */
 export interface KvEntry {
-  /** Base64. */
+  /** The key's value, Base64-encoded. */
   Value?: string | null;
   ModifyIndex: number;
   Flags?: number;
@@ -41,8 +44,8 @@ export class Switches {
   ) {}
 
   /**
-   * @returns as the servers' leader has them
-   * @throws when Consul does not say
+   * Reads the worker owner and traffic switches from the Consul leader.
+   * @throws If Consul does not return both values.
    */
   async read(): Promise<{ owner: Switch; traffic: Switch }> {
     const [owner, traffic] = await Promise.all([this.readKey(this.keys.workerOwner), this.readKey(this.keys.traffic)]);
@@ -50,11 +53,11 @@ export class Switches {
   }
 
   /**
-   * Takes the worker and the traffic away from Nomad. Does nothing unless Nomad
-   * owns the worker, or a roll-back that began was not finished. Safe to repeat.
-   * @param moved told of each key as soon as it is moved
-   * @returns done: at least one key was moved
-   * @throws when Consul does not answer or the keys keep changing; call it again
+   * Moves the worker and the traffic off Nomad. Does nothing unless Nomad owns the worker or an earlier rollback is
+   * unfinished. Idempotent.
+   * @param onMove Called immediately after each key is changed.
+   * @returns "done" if at least one key was changed.
+   * @throws If Consul is unreachable or the keys keep changing. The caller should retry.
    */
   async rollBack(moved: (move: Move) => void): Promise<"done" | "nothing to do"> {
     let { owner, traffic } = await this.read();
@@ -72,7 +75,7 @@ export class Switches {
       ({ owner, traffic } = await this.read());
     }
     tries = 0;
-    // An owner that another client has set since stays as it is. So does traffic that was set after the owner.
+    // Leave the traffic switch unchanged if another client has set either key since the guardian changed the owner.
     while (unfinished(owner, traffic)) {
       if ((tries += 1) > TRIES) throw new Error(`${this.keys.traffic} changed ${TRIES} times while it was being moved`);
       if (await this.move(this.keys.traffic, traffic, "legacy", ROLLED_BACK_BY_GUARDIAN))
@@ -94,7 +97,7 @@ export class Switches {
     };
   }
 
-  /** @returns false: changed since it was seen */
+  /** Writes a key with check-and-set. Returns false if the key has changed since `seen` was read. */
   private async move(key: string, seen: Switch, to: string, flags: number): Promise<boolean> {
     const { status, text } = await this.request("PUT", key, `cas=${seen.index}&flags=${flags}`, to);
     if (status !== 200) throw new Error(`PUT of ${key} answered ${status}`);
@@ -111,7 +114,10 @@ export class Switches {
   }
 }
 
-/** The guardian took the worker away, and no client has set the traffic since. */
+/**
+ * Returns whether the guardian has taken the worker from Nomad, and the traffic switch still points to Nomad and has
+ * not been written since.
+ */
 export function unfinished(owner: Switch, traffic: Switch): boolean {
   return (
     owner.value === "nobody" &&

@@ -1,11 +1,14 @@
-/** What ingestion runs and the retry queue say of the worker; pure. Rows are as the app's API gives them. */
+/**
+ * Pure functions that assess the worker from ingestion runs, the retry queue and data source status, as the app's API
+ * returns them.
+ */
 
 export interface Run {
   id: string;
   source_type: string;
   source_id?: string | null;
   feed?: string | null;
-  /** running, succeeded, failed; or abandoned, which the platform writes of a run whose worker is gone */
+  /** "running", "succeeded", "failed", or "abandoned", which the platform sets on a run whose worker has stopped. */
   status: string;
   started_at: string;
   finished_at?: string | null;
@@ -19,12 +22,15 @@ export interface RetryItem {
   updated_at?: string;
 }
 
-/** Of runs that a data import found "running", and closed: nobody failed to write them (scripts/data/convex/runs.ts). */
+/**
+ * Error summary of runs that a data import found in progress and closed (scripts/data/convex/runs.ts). They are not
+ * write failures.
+ */
 const CLOSED_BY_IMPORT = "closed by data import";
 
 const keyOf = (run: Run): string => `${run.source_type}/${run.source_id ?? "-"}/${run.feed ?? "-"}`;
 
-/** @returns each source and feed with its runs, oldest first */
+/** Groups runs by source and feed, oldest first. */
 function bySource(runs: readonly Run[]): Map<string, Run[]> {
   const groups: Map<string, Map<string, Run>> = new Map();
   for (const run of runs) {
@@ -42,10 +48,9 @@ function bySource(runs: readonly Run[]): Map<string, Run[]> {
 }
 
 /**
- * Runs that failed in the window and that no later run of the same source and feed made good. The last of them is left
- * out while a later run is under way: a worker that was stopped leaves one in each feed, and its successor's first run
- * may still make them good. When that fails too, both count.
- * @returns their ids
+ * Returns the IDs of runs that failed within the window and have no later successful run for the same source and feed.
+ * The last failure is excluded while a later run is in progress: a stopped worker leaves one failed run per feed, and
+ * its successor's first run may still succeed. If that run also fails, both count.
  */
 export function failedRuns(
   runs: readonly Run[],
@@ -64,9 +69,8 @@ export function failedRuns(
 }
 
 /**
- * Writes that are not made good: waiting for longer than the window, or given up
- * within the look-back. What was given up before it is history, and stays in the queue for ever.
- * @returns their ids
+ * Returns the IDs of retry queue items that have been pending for longer than `windowMs`, or failed permanently within
+ * `lookBackMs`. Older permanent failures are ignored, because they stay in the queue forever.
  */
 export function unresolvedRetries(
   items: readonly RetryItem[],
@@ -84,8 +88,9 @@ export function unresolvedRetries(
 }
 
 /**
- * Sources whose `last_seen_at` is when data arrived. A candle's is its closing time, up to a month ahead; funding and news
- * stay within their limits for hours after the worker stops; and `trades` are the API's own orders.
+ * Sources whose `last_seen_at` is the time when data arrived. The others are unsuitable: a candle's timestamp is its
+ * closing time, up to a month ahead; funding and news stay within their thresholds for hours after the worker stops;
+ * and `trades` are the API's own orders.
  */
 const LIVE_SOURCES = new Set([
   "bingx_orderbook",
@@ -97,9 +102,9 @@ const LIVE_SOURCES = new Set([
 ]);
 
 /**
- * Whether market data arrives: an enabled live source was seen within the strictest of their limits, past which the app
- * itself refuses to trade. A timestamp further than that in the future is no evidence.
- * @param rows answer of GET /data-sources/status
+ * Returns whether market data is arriving: an enabled live source was seen within the strictest freshness threshold of
+ * those sources, beyond which the app refuses to trade. A timestamp further than that in the future does not count.
+ * @param rows Response of GET /data-sources/status.
  */
 export function provesFreshness(rows: unknown, now: number): boolean {
   const live: { last_seen_at?: string | null; freshness_threshold_seconds: number }[] = Array.isArray(rows)

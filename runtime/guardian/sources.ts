@@ -1,34 +1,39 @@
-/** Takes the samples: probes of the API and the RL service, and reads of what ingestion leaves behind. */
+/**
+ * Collects samples for the rollback triggers by probing the API and the RL service, and by reading ingestion runs and
+ * the retry queue.
+ */
 import { call, describe, parsed, type Answer } from "./http";
 import { MonitorPasses, type StatusRow } from "./monitor-passes";
 import { failedRuns, provesFreshness, unresolvedRetries, type RetryItem, type Run } from "./runs";
 import type { Sample } from "./verdict";
 
 export interface SourceSettings {
-  /** base URL, the gateway's name */
+  /** Base URL of the API, through the gateway. */
   api: string;
-  /** base URL, the gateway's name */
+  /** Base URL of the RL service, through the gateway. */
   rlService: string;
   probeTimeoutMs: number;
   readTimeoutMs: number;
-  /** the app's own time after which an unfinished run is abandoned */
+  /** The app's timeout after which an unfinished ingestion run is abandoned. */
   runTimeoutMs: number;
-  /** how far back a given-up write counts */
+  /** How long a permanently failed write counts as unresolved. */
   lookBackMs: number;
-  /** the interval of the worker's data source monitor; the app's default when absent */
+  /** Interval of the worker's data source monitor. Defaults to the app's default interval. */
   monitorIntervalMs?: number;
 }
 
-/** Most rows that the API gives in one page, and the pages that are read at most: 1,000 runs in one window are beyond any worker. */
+/**
+ * The API's maximum page size. At most `MAX_PAGES` pages are read, because no worker produces 1,000 runs in one window.
+ */
 const PAGE_SIZE = 250;
 const MAX_PAGES = 4;
 
-/** Resolver trouble on this node says nothing about the service behind the name. */
+/** Error codes of a failing DNS resolver on this node, which do not indicate whether the probed service is healthy. */
 const RESOLVER_TROUBLE = new Set(["EAI_AGAIN", "EAI_FAIL", "ESERVFAIL", "EREFUSED", "DNS_EAI_AGAIN", "DNS_ESERVFAIL"]);
 
 /**
- * A probe as a sample. 2xx is well; a 5xx, a time-out or a refused connection is
- * an error; anything else is about the question and not about the service's health.
+ * Converts a probe's outcome to a sample. A 2xx status is a success. A 5xx status, a timeout or a refused connection is
+ * an error. Any other status concerns the request rather than the service's health, and counts as missing data.
  */
 export async function probe(
   answer: Promise<Answer>,
@@ -66,7 +71,7 @@ export class Sources {
     this.passes = new MonitorPasses(settings.monitorIntervalMs);
   }
 
-  /** Two probes of the API: that it answers, and that it answers with data from its store. */
+  /** Probes the API twice: its health endpoint, and an endpoint that reads from its store. */
   async probeApi(): Promise<{ samples: Sample[]; fresh: boolean }> {
     const { api, probeTimeoutMs, readTimeoutMs } = this.settings;
     const [health, status] = await Promise.all([
@@ -86,8 +91,9 @@ export class Sources {
   }
 
   /**
-   * One read of runs and retry queue. Both answer an empty 200 when their store
-   * fails, so an empty answer counts only where another read proves that data arrives.
+   * Samples the duplicate worker and write failure triggers from ingestion runs and the retry queue. Both endpoints
+   * return an empty list with status 200 when their store fails, so an empty list counts only if another read proves
+   * that data is arriving.
    */
   async readIngestion(
     windowsMs: { duplicates: number; failures: number },
@@ -131,7 +137,10 @@ export class Sources {
     };
   }
 
-  /** Newest runs, back to before every run that could still have run in the window. */
+  /**
+   * Reads ingestion runs, newest first, far enough back to include every run that could have been active within the
+   * window.
+   */
   private async readRuns(windowMs: number): Promise<{ rows: Run[] } | { missing: string }> {
     const from = this.now() - windowMs - this.settings.runTimeoutMs;
     const rows: Run[] = [];
@@ -144,7 +153,8 @@ export class Sources {
       rows.push(...data);
       if (data.length < PAGE_SIZE || data.some((run) => Date.parse(run.started_at) < from)) return { rows };
     }
-    // Older runs that might still run are worth a look; the window itself must be whole.
+    // The page limit was reached. Runs that started before the window are optional, but the window itself must be fully
+    // covered.
     const whole = rows.some((run) => Date.parse(run.started_at) <= from + this.settings.runTimeoutMs);
     return whole
       ? { rows }

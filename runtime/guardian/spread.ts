@@ -1,6 +1,6 @@
 /**
- * Spreads the copies of a service over the nodes again. After a lost node they are all on the one that was left, and Nomad
- * moves nothing that runs: the next loss would take the service away.
+ * Rebalances a service's replicas across nodes. After a node is lost, all replicas run on the remaining node, and Nomad
+ * never moves a running allocation. Losing that node too would take the service down.
  */
 import type { Allocation } from "./allocations";
 import { describe } from "./http";
@@ -10,36 +10,45 @@ import { NomadJobs } from "./nomad-jobs";
 import type { Runtime } from "./watch";
 
 export interface SpreadSettings {
-  /** jobs with more than one copy */
+  /** IDs of the jobs that have more than one replica. */
   ids: readonly string[];
-  /** names of the app nodes, where the cluster has other clients */
+  /** Names of the app nodes, if the cluster has other clients. */
   nodes?: readonly string[];
-  /** no two looks are closer */
+  /** Minimum time between checks. */
   lookIntervalMs: number;
-  /** for so long they are together before one is moved: a node that has just come back may go again */
+  /**
+   * How long replicas must stay on one node, with another available, before one is moved. A node that has just
+   * recovered may fail again.
+   */
   settledMs: number;
-  /** the period in which at most MAX_MOVES replicas of a job are stopped */
+  /** Period within which at most `MAX_MOVES` replicas of a job are stopped. */
   longestPauseMs: number;
 }
 
-/** Nomad may place the replacement on the same node, as it does when the other is full. More attempts only cost capacity. */
+/**
+ * Limit on moves per job and period. Nomad may place the replacement on the same node, for example when the other node
+ * is full, and further attempts would only reduce capacity.
+ */
 const MAX_MOVES = 3;
-/** Each further move in a period waits this many times longer than the one before. */
+/** Factor by which the delay grows with each further move in a period. */
 const BACKOFF = 4;
 
 export class Spread {
   private readonly nomad: NomadJobs;
   private readonly now: () => number;
   private readonly log: Runtime["log"];
-  /** Since when a replica could be moved, by job. */
+  /** Time since which a job's replicas have been on one node and movable, by job ID. */
   private readonly together = new Map<string, number>();
-  /** Recent moves, by job. They outlast `together`, which every pending replacement resets. */
+  /** Recent moves, by job ID. Kept separately from `colocatedSince`, which every pending replacement resets. */
   private readonly attempts = new Map<string, { at: number; nodes: string }[]>();
-  /** Copies that were moved, by job. */
+  /** Number of replicas moved, by job ID. */
   private readonly moves: Map<string, number>;
   readonly look: () => Promise<void>;
 
-  /** @param busy whether a procedure works on the jobs: it may be about to stop the other copy */
+  /**
+   * @param isProcedureActive Returns whether a procedure is changing the jobs, in which case it may be about to stop
+   * the other replica.
+   */
   constructor(
     private readonly settings: SpreadSettings & { namespace: string },
     nomad: NomadApi,
@@ -62,13 +71,14 @@ export class Spread {
       const now = this.now();
       const since = this.together.get(id) ?? now;
       this.together.set(id, since);
-      // Moves before a node was lost or drained do not count: that, not their failure, brought the replicas together again.
+      // Ignore moves from before a node was lost or drained. Those moves did not fail: the node change put the replicas
+      // on one node again.
       const attempts = (this.attempts.get(id) ?? []).filter(
         (earlier) => earlier.nodes === nodes && now - earlier.at < longestPauseMs,
       );
       if (attempts.length >= MAX_MOVES || now - since < settledMs * BACKOFF ** attempts.length || (await this.busy()))
         return;
-      // Counted first: a request that times out may still have stopped the replica.
+      // Count the move before the request, because a request that times out may still have stopped the replica.
       this.attempts.set(id, [...attempts, { at: now, nodes }]);
       this.together.delete(id);
       await this.nomad.stop(copy.ID);
@@ -88,8 +98,8 @@ export class Spread {
   }
 
   /**
-   * Finds the newest of replicas that all run on one node, although another node is eligible.
-   * @returns it, and a version of the nodes that changes with their status or eligibility
+   * Returns the newest replica if all of a job's replicas run on one node although another node is eligible. The
+   * result's `nodes` is a fingerprint that changes with any node's status or eligibility.
    */
   private async findMove(id: string): Promise<{ copy: Allocation; nodes: string } | undefined> {
     const copies = (await this.nomad.allocations(id)).filter(
@@ -110,7 +120,7 @@ export class Spread {
     };
   }
 
-  /** For the metrics, by job. */
+  /** Returns the number of replicas moved by job ID, for the metrics. */
   reading(): Record<string, number> {
     return Object.fromEntries(this.moves);
   }

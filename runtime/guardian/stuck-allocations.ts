@@ -1,7 +1,7 @@
 /**
- * Replaces an allocation that Nomad reports as running but never starts again.
- * When a node reconnects, Nomad 2.0.5 stores its allocations without their job. At the agent's next start it discards them,
- * receives them again, and starts no task that the server still lists as running (docs/decisions/0017-given-up.md).
+ * Replaces allocations that Nomad reports as running but never restarts. When a node reconnects, Nomad 2.0.5 stores its
+ * allocations without their job. At its next start, the agent discards them and receives them again, but starts no task
+ * that the server still lists as running (docs/decisions/0017-given-up.md).
  */
 import type { Allocation } from "./allocations";
 import { describe } from "./http";
@@ -10,10 +10,16 @@ import { looks } from "./looks";
 import { NomadJobs } from "./nomad-jobs";
 import type { Runtime } from "./watch";
 
-/** A task that the client does start has its next event within seconds. */
+/**
+ * How long an allocation must appear stuck before it is replaced. A task that the client does start has its next event
+ * within seconds.
+ */
 const STUCK_AFTER_MS = 20_000;
 
-/** A new task is pending when it is received, and a restored one gets no such event. */
+/**
+ * Returns whether a task of a running allocation is listed as running although its last event is "Received". A new task
+ * would be pending at that point, and a restored task gets no such event.
+ */
 function isStuck({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boolean {
   const receivedWhileRunning = Object.values(TaskStates ?? {}).some(
     ({ State, Events }) =>
@@ -25,10 +31,10 @@ function isStuck({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boole
 export class StuckAllocations {
   private readonly nomad: NomadJobs;
   readonly look: () => Promise<void>;
-  /** By job: when each of its stuck allocations was first seen. */
+  /** Time when each stuck allocation was first seen, by job ID and allocation ID. */
   private readonly since = new Map<string, Map<string, number>>();
 
-  /** @param busy whether a procedure is within a planned downtime */
+  /** @param isInDowntime Returns whether a procedure is within a planned downtime. */
   constructor(
     { ids, lookIntervalMs, namespace }: { ids: readonly string[]; lookIntervalMs: number; namespace: string },
     nomad: NomadApi,

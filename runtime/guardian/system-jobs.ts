@@ -1,6 +1,6 @@
 /**
- * Evaluates a system job when a healthy node does not run it: Nomad does not place it
- * again by itself (docs/decisions/0011-system-jobs.md).
+ * Forces an evaluation of a system job that is not running on a healthy node, because Nomad does not reschedule system
+ * jobs (docs/decisions/0011-system-jobs.md).
  */
 import { lives, newestByNode, reasonOf, type Allocation } from "./allocations";
 import { describe } from "./http";
@@ -10,23 +10,26 @@ import type { Reading } from "./metrics";
 import { NomadJobs, type Job } from "./nomad-jobs";
 import type { Runtime } from "./watch";
 
-/** How often the alert about a job that stays down repeats. A guardian that has just taken over repeats it too. */
+/** Interval between repeated alerts about a job that stays down. A newly started guardian also repeats the alert. */
 const REMIND_MS = 3_600_000;
 
 export interface SystemJobSettings {
   ids: readonly string[];
-  /** names of the app nodes, where the cluster has other clients */
+  /** Names of the app nodes, if the cluster has other clients. */
   nodes?: readonly string[];
-  /** no two looks are closer */
+  /** Minimum time between checks. */
   lookIntervalMs: number;
-  /** between the first evaluation of a place and the second; then twice as long each time */
+  /** Delay between the first and second evaluations for a node. It doubles after each evaluation. */
   firstPauseMs: number;
   longestPauseMs: number;
-  /** evaluations that did not help */
+  /** Number of unsuccessful evaluations after which the operator is alerted. */
   alertAfter: number;
 }
 
-/** A node that lacks the job. Nomad forgets its last allocation after an hour. */
+/**
+ * A node on which a system job is not running. `allocation` is its last allocation, which Nomad garbage-collects after
+ * an hour.
+ */
 export interface Missing {
   node: string;
   name: string;
@@ -34,20 +37,20 @@ export interface Missing {
 }
 
 /**
- * The state of a job on one node. Kept by node and not by allocation: each evaluation
- * makes a new allocation, and the count of tries must not begin again with it.
+ * Retry state of a system job on one node. Tracked per node, because each evaluation creates a new allocation, which
+ * must not reset the attempt count.
  */
 export interface Place {
   tries: number;
-  /** not evaluated before */
+  /** Earliest time for the next evaluation. */
   dueAt: number;
-  /** after the next try */
+  /** Delay to apply after the next evaluation. */
   pauseMs: number;
-  /** when it was first seen running after its last failure */
+  /** When the job was first seen running after its last failure. */
   goodSince: number | undefined;
-  /** when the alert that evaluations do not help was last sent */
+  /** When the operator was last alerted that evaluations are not helping. */
   saidAt: number | undefined;
-  /** why Nomad did not take the last evaluation */
+  /** The error from the last evaluation request, if it failed. */
   refused: string | undefined;
 }
 
@@ -56,13 +59,13 @@ export class SystemJobs {
   private readonly now: () => number;
   private readonly log: Runtime["log"];
   readonly look: () => Promise<void>;
-  /** By job and node. */
+  /** Retry state, by job ID and node ID. */
   private readonly places: Map<string, Map<string, Place>>;
-  /** Evaluations that Nomad took, by job. */
+  /** Number of evaluations that Nomad accepted, by job ID. */
   private readonly evaluations: Map<string, number>;
-  /** Number of healthy nodes that do not run the job, by job; absent while it is not known. */
+  /** Number of healthy nodes on which the job is not running, by job ID. Absent while unknown. */
   private readonly failed = new Map<string, number>();
-  /** Why a job could not be looked at, as it was last logged. */
+  /** The last logged error from checking a job, by job ID. */
   private readonly unread = new Map<string, string>();
 
   constructor(
@@ -91,7 +94,10 @@ export class SystemJobs {
     }
   }
 
-  /** Logs only a change: a Nomad without a leader would fill the log. */
+  /**
+   * Logs a job's check error, or its recovery, only when it changes. Otherwise a Nomad cluster without a leader would
+   * fill the log.
+   */
   private readable(id: string, reason: string | undefined): void {
     const before = this.unread.get(id);
     if (reason === before) return;
@@ -106,12 +112,13 @@ export class SystemJobs {
   }
 
   /**
-   * Goes by nodes, not by allocations: a failed allocation says nothing of its node, and Nomad forgets it after an hour.
-   * A node that is away or takes no work does not count: Nomad itself places the job there once the node is back.
+   * Returns the schedulable nodes on which a job should run but does not. Starts from the node list, because a failed
+   * allocation does not show its node's health and is garbage-collected after an hour. Down and ineligible nodes are
+   * ignored, because Nomad places the job on them when they return.
    */
   private async missing(id: string): Promise<Missing[]> {
     const job = await this.nomad.job(id);
-    // Not deployed, or stopped by an operator: none of it should run.
+    // The job is not deployed, or an operator has stopped it, so no allocation should be running.
     if (!job || job.Type !== "system" || job.Stop) {
       this.forget(id, []);
       return [];
@@ -124,7 +131,10 @@ export class SystemJobs {
       .filter(({ allocation }) => !allocation || !lives(allocation));
   }
 
-  /** Forgets a place that has run for the longest pause, and a place without an allocation. */
+  /**
+   * Deletes the retry state of nodes that have no allocation, or on which the job has run for `longestPauseMs`. Reports
+   * the recovery if the failure was alerted.
+   */
   private forget(id: string, newest: readonly Allocation[]): void {
     const now = this.now();
     const places = this.placesOf(id);
@@ -150,7 +160,7 @@ export class SystemJobs {
     return places;
   }
 
-  /** Evaluates the job once, when that is due for any of its places. */
+  /** Evaluates the job once if a retry is due for any node on which it is not running. */
   private async mend(id: string, missing: readonly Missing[]): Promise<void> {
     const { firstPauseMs, longestPauseMs, alertAfter } = this.settings;
     const now = this.now();
@@ -170,7 +180,7 @@ export class SystemJobs {
     if (due.length === 0) return;
     for (const { lost, place } of due) {
       if (place.tries >= alertAfter) this.sayItDoesNotHelp(id, lost, place);
-      // Counted before the call: a lost answer must not lead to a tight loop.
+      // Count the attempt before the request, so that a lost response cannot cause a tight retry loop.
       place.tries += 1;
       place.dueAt = now + place.pauseMs;
       place.pauseMs = Math.min(2 * place.pauseMs, longestPauseMs);
@@ -205,15 +215,15 @@ export class SystemJobs {
     });
   }
 
-  /** For the metrics, by job. */
+  /** Returns the evaluation and failure counts by job ID, for the metrics. */
   reading(): Reading["systemJobs"] {
     return { evaluations: Object.fromEntries(this.evaluations), failed: Object.fromEntries(this.failed) };
   }
 }
 
 /**
- * Goes by the registered job: a deploy of data-plane alone moves the backup stream without a new guardian.
- * @returns whether a constraint keeps the job off that node
+ * Returns whether a job's constraints exclude a node. Uses the registered job rather than the settings, because
+ * deploying only the data-plane stack moves the backup stream without redeploying the guardian.
  */
 function excludes(job: Job, node: string): boolean {
   return [job, ...(job.TaskGroups ?? [])]

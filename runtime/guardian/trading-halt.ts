@@ -1,4 +1,7 @@
-/** Completes a trading halt that reached only one layer, keeps its kill switch on, and announces halt and resume. It never ends a halt. */
+/**
+ * Enforces a trading halt. Completes a halt that reached only Consul or only the app's kill switch, keeps the kill
+ * switch on, and announces each halt and resume. Never ends a halt.
+ */
 import {
   FALLBACK_CONFIG,
   findHalt,
@@ -17,31 +20,37 @@ import type { Notify } from "./incident";
 import type { KvEntry, Switches } from "./rollback";
 import type { Runtime } from "./watch";
 
-/** The last alert. */
+/** Identifies the last alert that was sent about a halt or its resume. */
 export interface Announcement {
   since: string;
   resumed: boolean;
 }
 
-/** During a halt. A caller that bypasses the gateway and clears the kill switch can trade for about this long. */
+/**
+ * Check interval during a halt. A caller that bypasses the gateway and clears the kill switch can trade for about this
+ * long.
+ */
 export const HALT_CHECK_INTERVAL_MS = 1_000;
-/** Longer than the app's own limit for reading its configuration, 4 s. */
+/** Longer than the app's own 4 s timeout for reading its configuration. */
 const API_TIMEOUT_MS = 5_000;
 
 export class TradingHalt {
-  /** As last read from Consul. */
+  /** The halt record as last read from Consul. */
   private record: HaltRecord | undefined;
-  /** The halt in force. */
+  /** The active halt, if any. */
   halt: Halt | undefined;
-  /** Consul has been read at least once. */
+  /** Whether the halt record has been read from Consul at least once. */
   known = false;
-  /** Stored with the open incidents, so that a replacement guardian does not repeat it. */
+  /** The last announcement. Stored with the open incidents, so that a replacement guardian does not repeat it. */
   announced: Announcement | undefined;
   private checking = false;
   private nextIdleCheckAt = -Infinity;
   private lastProblems = "";
 
-  /** @param settings api: the gateway, which leads to the side that has the traffic */
+  /**
+   * @param settings `api` is the gateway's URL, which routes to whichever of legacy and Nomad currently receives
+   * traffic.
+   */
   constructor(
     private readonly settings: { api: string; apiToken: string; key: string; idleIntervalMs: number },
     private readonly consul: Pick<Switches, "request">,
@@ -49,7 +58,10 @@ export class TradingHalt {
     private readonly notify: Notify,
   ) {}
 
-  /** Call it every HALT_CHECK_INTERVAL_MS. */
+  /**
+   * Reads the kill switch and the Consul record, and applies an active halt to whichever lacks it. Must be called every
+   * `HALT_CHECK_INTERVAL_MS`.
+   */
   async check(): Promise<void> {
     if (this.checking || (!this.halt && this.runtime.now() < this.nextIdleCheckAt)) return;
     this.checking = true;
@@ -57,7 +69,8 @@ export class TradingHalt {
     const problems: string[] = [];
     const note = (error: unknown) => void problems.push(describe(error));
     try {
-      // A resume writes Consul first and the switch second. Reading in the opposite order never undoes one.
+      // A resume writes Consul first and the kill switch second. Reading in the opposite order ensures that a resume is
+      // never undone.
       const killSwitch = await this.readKillSwitch().catch(note);
       const index = await this.readRecord().catch(note);
       // A halt that has not reached Consul yet is remembered while the API is down.
@@ -77,7 +90,7 @@ export class TradingHalt {
   /** Sends one alert for each halt, and one for its resume. */
   announce(): void {
     const { record } = this;
-    // A halt may have been resumed before it was seen.
+    // Fall back to the record, because a halt may have been ordered and resumed between two checks.
     const halt = this.halt ?? record;
     if (!halt) return;
     const facts = { since: halt.since, reason: halt.reason };
@@ -92,7 +105,7 @@ export class TradingHalt {
     }
   }
 
-  /** @returns the key's index, for a check-and-set */
+  /** Reads the halt record from Consul, and returns the key's modify index for a check-and-set write. */
   private async readRecord(): Promise<number> {
     const { key } = this.settings;
     const { status, text } = await this.consul.request("GET", key, "consistent");

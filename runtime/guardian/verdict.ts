@@ -1,45 +1,48 @@
 /**
- * From samples to a verdict; pure. No traffic is not success: what was not
- * measured often enough is inconclusive, what was asked and gave no data is what
- * the trigger says of missing data, and only an answer can pass.
+ * Pure functions that derive a trigger's verdict from its samples. No traffic is not success: too few samples are
+ * inconclusive, samples without data yield the trigger's `missingData` verdict, and only samples with data can pass.
  */
 
 export type Verdict = "pass" | "fail" | "inconclusive";
 
-/** More than `threshold` within `windowMs` fails, judged with at least `minimumSamples` answers. */
+/**
+ * A rollback trigger. Fails if its value within `windowMs` exceeds `threshold`. Needs at least `minimumSamples` samples
+ * with data.
+ */
 export interface Trigger {
   windowMs: number;
-  /** a ratio for probes, a number for counts */
+  /** An error ratio for probe samples, or a count for count samples. */
   threshold: number;
   minimumSamples: number;
   missingData: "fail" | "inconclusive";
 }
 
-/** One attempt to measure: a probe that was well or not, a read that counted, or an attempt without data. */
+/** One measurement attempt: a probe's success or failure, a count, or the reason why no data was obtained. */
 export type Sample = { readonly at: number } & (
   { readonly error: boolean } | { readonly count: number } | { readonly missing: string }
 );
 
 export interface Judgement {
   verdict: Verdict;
-  /** null when it was not judged */
+  /** The measured ratio or count, or null if there were too few samples with data. */
   value: number | null;
-  /** samples in the window that hold data */
+  /** Number of samples in the window that contain data. */
   answered: number;
-  /** samples in the window */
+  /** Total number of samples in the window. */
   attempted: number;
-  /** one sentence for people */
+  /** One-sentence explanation for the operator. */
   reason: string;
 }
 
-/** Samples that are inside the window that ends now. */
+/** Returns the samples within the window that ends at `now`. */
 export function within(samples: readonly Sample[], windowMs: number, now: number): Sample[] {
   return samples.filter((sample) => sample.at > now - windowMs && sample.at <= now);
 }
 
 /**
- * @param samples in the order in which they were taken
- * @param now milliseconds since the epoch
+ * Evaluates a trigger against the samples in its window.
+ * @param samples In chronological order.
+ * @param now Milliseconds since the epoch.
  */
 export function judge(trigger: Trigger, samples: readonly Sample[], now: number): Judgement {
   const inWindow = within(samples, trigger.windowMs, now);
@@ -70,7 +73,10 @@ export function judge(trigger: Trigger, samples: readonly Sample[], now: number)
     : { verdict: "pass", value, ...counts, reason: `${round(value)} is at most ${threshold} in ${span}` };
 }
 
-/** Probes: the share that went wrong. Counts: what the newest read says, since each read covers the whole window. */
+/**
+ * Returns the error ratio of probe samples. For count samples, returns the newest count, because each one covers the
+ * entire window.
+ */
 function valueOf(answers: readonly Sample[]): number {
   const newest = answers[answers.length - 1];
   if ("count" in newest) return newest.count;
@@ -81,7 +87,7 @@ function round(value: number): number {
   return Math.round(value * 10_000) / 10_000;
 }
 
-/** One verdict over all triggers: one failure fails, and only passes pass. */
+/** Combines the triggers' verdicts: "fail" if any fails, "pass" if all pass, and otherwise "inconclusive". */
 export function overall(verdicts: readonly Verdict[]): Verdict {
   if (verdicts.includes("fail")) return "fail";
   return verdicts.length > 0 && verdicts.every((verdict) => verdict === "pass") ? "pass" : "inconclusive";

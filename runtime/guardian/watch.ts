@@ -1,4 +1,7 @@
-/** The loop: takes samples, judges the triggers, records and alerts each change, and rolls back where it may. */
+/**
+ * The guardian's main loop. Collects samples, evaluates the rollback triggers, records and alerts on each verdict
+ * change, and rolls back if permitted.
+ */
 import { Alerts, DeadMan, type AlertSettings } from "./alerts";
 import { AutoRollback, type SwitchValues } from "./auto-rollback";
 import { BackupWatch, type BackupSettings } from "./backup";
@@ -33,17 +36,17 @@ export const TRIGGERS: readonly TriggerName[] = [
 
 export interface Settings {
   environment: string;
-  /** of Nomad */
+  /** Nomad namespace. */
   namespace: string;
   mode: "advise" | "act";
-  /** of /healthz and /metrics */
+  /** Port that serves /healthz and /metrics. */
   port: number;
   sources: SourceSettings;
   triggers: Record<TriggerName, Trigger>;
   keys: { workerOwner: string; workerLease: string; traffic: string; claims: string; tradingHalt: string };
-  /** folder of the guardian's entries */
+  /** Nomad variable path prefix for the guardian's ledger entries. */
   ledger: string;
-  /** left out once legacy is retired */
+  /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;
   outages: OutageSettings;
@@ -52,11 +55,11 @@ export interface Settings {
   systemJobs: SystemJobSettings;
   givenUpJobs: GivenUpSettings;
   spread: SpreadSettings;
-  /** between rounds */
+  /** Interval between rounds. */
   probeIntervalMs: number;
-  /** between reads of runs and retry queue */
+  /** Interval between reads of the ingestion runs and the retry queue. */
   readIntervalMs: number;
-  /** between summaries in the ledger */
+  /** Interval between summary entries in the ledger. */
   summaryIntervalMs: number;
 }
 
@@ -94,7 +97,7 @@ export class Watch {
   private readonly stuckAllocations: StuckAllocations;
   private readonly spread: Spread;
   readonly measured: MeasuredAlerts;
-  /** The last verdict of each trigger that the operator knows of. */
+  /** The last verdict of each trigger that was reported to the operator, or its initial pass. */
   private readonly reported: Partial<Record<TriggerName, string>> = {};
   private readonly samples: Record<TriggerName, Sample[]> = {
     duplicateIngestionRuns: [],
@@ -104,7 +107,7 @@ export class Watch {
   };
   private readonly judgements: Partial<Record<TriggerName, Judgement>> = {};
   private seen: SwitchValues | undefined;
-  /** Consul answered in this round. */
+  /** Whether Consul responded in the current round. */
   private consulAnswers = false;
   private rounds = 0;
   private readonly startedAt: number;
@@ -117,7 +120,7 @@ export class Watch {
     access: Access,
     private readonly runtime: Runtime,
   ) {
-    // A guardian without a destination fails its deploy.
+    // Throws if the alert destination is missing or invalid, which fails the guardian's deployment.
     resolveUrl(settings.alerts.destination, access.alertSecrets);
     this.sources = new Sources(settings.sources, access, runtime.now);
     this.switches = new Switches(access.consul, settings.keys);
@@ -197,20 +200,25 @@ export class Watch {
     this.ledger.append("start", { mode: settings.mode, environment: settings.environment });
   }
 
-  /** One round. What it delivers (ledger, alerts, dead-man's signal) goes its own way; it waits for none of them. */
+  /**
+   * Runs one round of sampling and trigger evaluation. Starts delivering ledger entries, alerts and the heartbeat, but
+   * does not wait for them.
+   */
   async round(): Promise<void> {
-    // Go their own way, in both modes: they take nothing away from anybody.
+    // Job repairs run in the background. They run in both modes, because they change neither the worker's owner nor the
+    // traffic switch.
     void this.systemJobs.look();
     void this.givenUpJobs.look();
     void this.stuckAllocations.look();
     void this.spread.look();
     await this.look();
     await this.sample();
-    // The observer's own check may still be waiting for its timeout.
+    // Check the data plane before a rollback, because the observer's periodic check may still be waiting for its
+    // timeout.
     if (TRIGGERS.some((name) => this.rollback.isCalledFor(this.settings.triggers[name], this.samples[name])))
       await this.observer.checkDataPlane();
     this.judgeAll();
-    // In both modes: two workers are ended, not watched.
+    // A second worker halts trading in both `advise` and `act` mode.
     void this.oneWorker.look(this.judgements.duplicateIngestionRuns, this.where().workerOwner);
     if (this.settings.mode === "act") await this.act();
     this.summarize();
@@ -219,12 +227,16 @@ export class Watch {
     void this.deliver();
   }
 
-  /** Sends what waits. */
+  /** Sends the queued ledger entries and alerts, and the heartbeat. */
   deliver(): Promise<[void, void, void]> {
     return Promise.all([this.ledger.backlog.flush(), this.alerts.backlog.flush(), this.signalHeartbeat()]);
   }
 
-  /** A new guardian cannot tell how long an outage has lasted. A heartbeat before its page would silence the only other alarm. */
+  /**
+   * Sends the heartbeat, unless alerts are failing or the platform cannot be observed. A new guardian also withholds it
+   * until existing outages are reported: it cannot know how long they have lasted, and an earlier heartbeat would
+   * silence the only other alarm.
+   */
   private signalHeartbeat({ isTest = false }: { isTest?: boolean } = {}): Promise<void> {
     const ready = this.deadMan.sent > 0 || (this.outages.caughtUp && this.alerts.backlog.waiting.length === 0);
     const starting =
@@ -234,7 +246,10 @@ export class Watch {
     );
   }
 
-  /** Runs on a timer of its own: a round takes half a minute while the API hangs. */
+  /**
+   * Runs the health checks and pages for outages. Has its own timer, because a round takes half a minute while the API
+   * hangs.
+   */
   async checkOutages(): Promise<void> {
     const checks = Promise.all([this.observer.poll(), this.outages.sync(this.alerts.backlog.waiting.length === 0)]);
     await Promise.race([
@@ -259,7 +274,7 @@ export class Watch {
     };
   }
 
-  /** Reads the switches; what was last read stands while Consul does not answer, as it does for the gateway. */
+  /** Reads the switches from Consul. While Consul is unreachable, keeps the last values, as the gateway does. */
   private async look(): Promise<void> {
     try {
       this.seen = await this.switches.read();
@@ -281,7 +296,7 @@ export class Watch {
     const now = this.runtime.now();
     if (now < this.nextReadAt) return;
     this.nextReadAt = now + readIntervalMs;
-    // Goes its own way: a Nomad that does not answer must not hold up the judgement of the app.
+    // Check backups in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
     void this.backup.look();
     void this.backupStream.look();
     const windows = {
@@ -294,11 +309,10 @@ export class Watch {
   }
 
   /**
-   * Through the gateway's names the guardian sees what users see. While traffic
-   * goes to legacy, that says nothing of Nomad's services, well or ill. While
-   * Consul does not answer either, an error may be this node's own network: a
-   * guardian that was cut off must not roll back what was well all the time.
-   * @returns undefined: not a sample of Nomad's service
+   * Returns a probe sample as it applies to Nomad's services, or undefined if it does not apply. Probes go through the
+   * gateway, so they do not measure Nomad's services while traffic goes to legacy. An error while Consul is also
+   * unreachable becomes missing data: the fault may be this node's network, and an isolated guardian must not roll back
+   * healthy services.
    */
   private attributed(sample: Sample): Sample | undefined {
     if (!this.seen) return { at: sample.at, missing: "it is not known yet where traffic goes" };
@@ -342,12 +356,14 @@ export class Watch {
   private reportVerdict(name: TriggerName, facts: Judgement): void {
     const { verdict, reason } = facts;
     const previous = this.reported[name];
-    // Every start begins without enough samples; neither that nor the first pass is news.
+    // A guardian always starts with too few samples, so neither the initial inconclusive verdict nor the first pass is
+    // alerted.
     if (previous === undefined && verdict !== "fail")
       return void (this.reported[name] = verdict === "pass" ? verdict : undefined);
     // Nomad's services are not sampled while users are on legacy.
     if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.seen?.traffic.value === "legacy") return;
-    // An outage has a page of its own. A failure is still reported while a rollback can help.
+    // Suppress verdicts that an outage explains, because the outage has its own page. A failure is still reported if a
+    // rollback can help.
     const advice = this.seen?.owner.value === "nomad" && this.callsForRollback(name) ? this.rollback.advise() : "";
     const explained = this.outages.explainsErrors() || (verdict === "fail" && !this.callsForRollback(name));
     if (verdict === previous || (previous !== "fail" && !advice && explained)) return;
@@ -411,7 +427,10 @@ export class Watch {
     });
   }
 
-  /** Alive means that rounds go on: three intervals and the longest that its calls can take together. */
+  /**
+   * Reports whether a round has finished recently: within three intervals plus the longest time that a round's requests
+   * can take.
+   */
   healthy(): { ok: boolean; detail: string } {
     const { probeIntervalMs, sources } = this.settings;
     const allowed = 3 * probeIntervalMs + 4 * sources.readTimeoutMs + 30_000;
