@@ -1,4 +1,4 @@
-/** The dashboard and its screenshot in Chromium, against a double of Prometheus. */
+/** Tests the dashboard page and its screenshot in Chromium, against a double of Prometheus. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname } from "node:path";

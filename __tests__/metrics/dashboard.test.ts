@@ -1,4 +1,4 @@
-/** The dashboard's logic: current state, time axis and events. */
+/** Tests the dashboard's status cards, time axis and event detection. */
 import { screen, type Mark } from "../../constructs/metrics/screen";
 import { formatDuration, formatTicks, formatTime } from "../../runtime/dashboard/format";
 import { judgeState, type Sample } from "../../runtime/dashboard/state";
@@ -73,7 +73,7 @@ describe("time axis", () => {
     [21_600, 86_400, 21_600, 75],
     [21_600, undefined, 21_600, 75],
     [21_600, 5, 60, 15],
-    // The browser's clock is behind.
+    // A negative data age occurs when the browser's clock is behind Prometheus' clock.
     [21_600, -30, 60, 15],
   ])("a range of %d s with %s s of data spans %d s", (range, dataAge, length, step) => {
     const window = fitWindow({ now, range, points: 300, firstSample: dataAge && now - dataAge });

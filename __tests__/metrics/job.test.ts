@@ -21,7 +21,7 @@ test("what Prometheus takes for a template of its own reaches it as it is", () =
   const [{ Templates }] = renderJob(metricsJob(environment, pinned)).TaskGroups[0].Tasks;
   const rules = Templates!.find(({ DestPath }) => DestPath === "local/rules.json")!.EmbeddedTmpl;
   expect(rules).toContain('{{ "{{" }} $labels.node }} is unreachable');
-  // Nomad is left with constants alone.
+  // Apart from the escaped braces, the file must contain no template action for Nomad to evaluate.
   expect(rules.replaceAll('{{ "{{" }}', "")).not.toContain("{{");
 });
 

@@ -1,4 +1,6 @@
-/** Each alert, by Prometheus' own test of rules: it fires for its fault, says what is wrong, and is silent without it. */
+/**
+ * Tests with `promtool test rules` that each alert fires with the expected summary during its fault, and not otherwise.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
@@ -15,7 +17,7 @@ const environment = parseEnvironment("production", {
 });
 
 interface Case {
-  /** Series, and their values a minute each. */
+  /** Input series that must trigger the alert, in promtool's notation with one value per minute. */
   readonly fault: Readonly<Record<string, string>>;
   readonly well: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;
@@ -43,7 +45,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
   FeedsSilent: {
     fault: { ...WORKER, 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
-    // Without a worker that is the fault, and the guardian tells it.
+    // Stale feeds without an active worker must not fire this alert: the guardian reports the missing worker instead.
     well: { 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
     labels: {},
     says: "Stale feeds while the worker is running: 1",

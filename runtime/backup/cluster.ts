@@ -1,4 +1,4 @@
-/** Snapshots of the clusters below: what Nomad, Consul and Vault themselves hold. */
+/** Downloads and verifies Raft snapshots of Nomad, Consul and Vault. */
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, mkdirSync, readFileSync, rmSync } from "node:fs";
 import * as http from "node:http";
@@ -9,29 +9,38 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { describe } from "../guardian/http";
 
-/** A snapshot is made before its first byte is sent; a large one takes seconds. */
+/**
+ * Idle timeout of a snapshot request. A server builds the complete snapshot before it sends the first byte, which takes
+ * seconds for a large one.
+ */
 const SILENCE_MS = 120_000;
-/** One to the active server, and one more if it changes meanwhile. */
+/** Allows one redirect to Vault's active server, and a second if the active server changes meanwhile. */
 const MAX_REDIRECTS = 2;
 
+/** A cluster's entry in the backup manifest: the snapshot's size and checksum, or the reason why none was taken. */
 export type Snapshot = { taken: true; bytes: number; sha256: string } | { taken: false; reason: string };
 
+/** The snapshot endpoint of Nomad, Consul or Vault, with the credentials for it. */
 export interface Source {
   name: "nomad" | "consul" | "vault";
+  /** Product name for messages, such as "Nomad". */
   title: string;
   permitted: boolean;
+  /** The environment's reason for not permitting the snapshot. */
   reason?: string;
   url?: string;
   socketPath?: string;
   headers: Record<string, string>;
   caFile?: string;
+  /** Name of the response header that holds the snapshot's SHA-256 digest. */
   digestHeader?: string;
+  /** Error message for a missing token or CA file. If set, the snapshot fails without a request. */
   missing?: string;
 }
 
 /**
- * Nomad's is taken always, the others where the environment permits it. One that
- * fails does not cost the backup of the data: it is said in the manifest and alerted.
+ * Saves a snapshot of each permitted cluster in `folder`. Nomad's is always permitted. A failed snapshot does not fail
+ * the data backup: it is recorded in the manifest and returned as a warning, which causes an alert.
  */
 export async function takeSnapshots(
   sources: readonly Source[],
@@ -82,7 +91,7 @@ async function save(source: Source, file: string): Promise<Snapshot> {
   const said = source.digestHeader === undefined ? undefined : answer.headers[source.digestHeader];
   if (typeof said === "string" && said !== `sha-256=${sum.toString("base64")}`)
     throw new Error("the received data does not match the announced digest");
-  // All three are gzip, which ends with a checksum: a snapshot that was cut off is found here.
+  // Detect a truncated snapshot by decompressing it. All three clusters send gzip, which ends with a checksum.
   await pipeline(
     createReadStream(file),
     createGunzip(),
@@ -93,7 +102,10 @@ async function save(source: Source, file: string): Promise<Snapshot> {
   return { taken: true, bytes, sha256: sum.toString("hex") };
 }
 
-/** @param redirects how many more to follow */
+/**
+ * Requests a cluster's snapshot, and returns the response with its body unread.
+ * @param redirects number of Vault redirects that may still be followed
+ */
 function get(source: Source, redirects = MAX_REDIRECTS): Promise<http.IncomingMessage> {
   const { title, url = "", socketPath, headers, caFile } = source;
   return new Promise((resolve, reject) => {

@@ -1,4 +1,7 @@
-/** Takes the cluster snapshots of every run. For a base backup it then waits for the dump, copies the objects and writes the manifest. */
+/**
+ * The backup job's `collect` task. Takes the cluster snapshots in every run. For a base backup, it then waits for the
+ * Postgres dump, copies the MinIO objects and writes the manifest.
+ */
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { takeSnapshots, type Source } from "./cluster";
@@ -9,6 +12,7 @@ import { S3, type S3Key } from "./s3";
 const LOOK_MS = 500;
 const MANIFEST_VERSION = 1;
 
+/** Addresses and credentials for the `collect` task, and in `run` the id of the backup run. */
 export interface CollectAccess {
   objectstore: S3Key;
   nomad: NomadAccess;
@@ -17,7 +21,7 @@ export interface CollectAccess {
   run: string;
 }
 
-/** What the shell script that dumps leaves, by name. */
+/** Keys that the `database` task must write to the step file `dumped`. */
 const DUMP_FACTS = [
   "version",
   "systemIdentifier",
@@ -69,7 +73,7 @@ export async function collect(
     finishedAt: new Date(now()).toISOString(),
     postgres: { ...dump, timeline: number("timeline"), files: number("files"), bytes: number("bytes") },
     objects,
-    // The manifest's format has an entry for each of the three.
+    // The manifest schema requires entries for Nomad, Consul and Vault, even in an environment without Vault.
     cluster: {
       ...taken.cluster,
       vault: taken.cluster.vault ?? { taken: false, reason: "the environment has no Vault" },
@@ -84,7 +88,10 @@ function lines(texts: readonly string[]): string {
   return texts.map((text) => `${text}\n`).join("");
 }
 
-/** Waits for the task restic to decide. That task has the deadlines: if it fails, Nomad stops this one. */
+/**
+ * Waits for the `restic` task's plan, which states whether this run takes a base backup. Needs no timeout: `restic` has
+ * its own, and Nomad stops `collect` if `restic` fails.
+ */
 async function planned(run: Run): Promise<Record<string, string>> {
   for (;;) {
     const plan = run.facts("plan");
@@ -93,7 +100,7 @@ async function planned(run: Run): Promise<Record<string, string>> {
   }
 }
 
-/** Waits for the dump; Nomad starts both steps together. */
+/** Waits for the `database` task, which runs concurrently, to finish the Postgres dump. Returns the dump's metadata. */
 async function dumped(run: Run, settings: Settings, now: () => number): Promise<Record<string, string>> {
   const until = now() + settings.stepMs;
   for (;;) {

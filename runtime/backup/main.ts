@@ -1,14 +1,14 @@
 /**
- * The steps of a backup that no official program does. Runs on Bun and on Node 20
- * and later.
+ * Entry point for the backup steps that no standard tool covers. Runs on Bun, and on Node 20 or later.
  *
- *   bun backup.mjs collect|report|mirror SETTINGS.json
+ * Usage: bun backup.mjs collect|report|mirror SETTINGS.json
  *
- * `mirror` is the task of gvfx-backup-stream, and runs until it is stopped.
+ * `collect` and `report` are tasks of gvfx-backup. `mirror` is a task of gvfx-backup-stream, and runs until stopped.
  *
- * Secrets come by environment: BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET,
- * CONSUL_SNAPSHOT_TOKEN, those of alerts; VAULT_TOKEN and NOMAD_TOKEN from Nomad.
- * Exit codes: 0 done, 1 the step failed, 2 called wrongly.
+ * Secrets are read from environment variables: BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET, CONSUL_SNAPSHOT_TOKEN and
+ * those in ALERT_SECRETS. Nomad provides VAULT_TOKEN and NOMAD_TOKEN.
+ *
+ * Exit codes: 0 success, 1 the step failed, 2 usage error.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,10 +32,10 @@ const SECRETS = [
   "VAULT_TOKEN",
 ];
 
-/** In characters. A shorter value is no secret, and occurs in ordinary words. */
+/** Minimum length of a value to redact. A shorter value is not a real secret, and could match ordinary words. */
 const SHORTEST_SECRET = 8;
 
-/** Hides the secrets that a message quotes. */
+/** Replaces each secret in a message with "[secret]". */
 function clean(message: string): string {
   return SECRETS.map((name) => process.env[name] ?? "")
     .filter((secret) => secret.length >= SHORTEST_SECRET)
@@ -60,7 +60,7 @@ function objectstoreKey(): S3Key {
   return { keyId: required("BACKUP_STORE_KEY_ID"), secret: required("BACKUP_STORE_SECRET") };
 }
 
-/** Returns only if it cannot start. */
+/** Runs the object mirror and the stream supervisor. Returns, with exit code 1, only if they cannot start. */
 async function mirror(file: string, log: (message: string) => void): Promise<number> {
   try {
     const settings: MirrorSettings = JSON.parse(readFileSync(file, "utf8"));
@@ -112,7 +112,8 @@ async function main(): Promise<number> {
   } catch (error) {
     const message = clean(`${step}: ${describe(error)}`);
     console.error(message);
-    // The step "report" passes this message on. A failed dump keeps its own message, which names the cause. A failed report is only logged.
+    // Save a `collect` error for the `report` task to publish, unless the dump failed: the dump's own message names the
+    // root cause. An error in `report` is only logged.
     if (step === "collect" && (run.read("dumped") !== undefined || run.read("failed") === undefined))
       run.write("failed", message);
     return 1;

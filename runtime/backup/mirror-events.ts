@@ -1,32 +1,40 @@
 /**
- * MinIO's events about new objects, cut into batches by a marker object. MinIO publishes an event before it
- * acknowledges the write, and delivers events in order. So when a marker's event arrives, every object that was
- * acknowledged before it has been announced, unless MinIO dropped an event.
+ * Subscribes to MinIO's object-created events, and splits them into batches by writing a marker object. MinIO publishes
+ * an event before it acknowledges the write, and delivers events in order. So when the marker's event arrives, the
+ * events of all previously acknowledged objects have arrived too, unless MinIO dropped one.
  */
 import { createHash, randomUUID } from "node:crypto";
 import type { MirrorSettings } from "./mirror-settings";
 import type { S3 } from "./s3";
 
 /**
- * MinIO silently drops an event when the listener's queue is full. That queue has one place per 3.4 MiB of
- * MinIO's memory limit: 300 by default, and this many at a limit too low to run with.
+ * Lower bound for the capacity of MinIO's per-listener event queue. MinIO silently drops events while that queue is
+ * full. It holds one event per 3.4 MiB of MinIO's memory limit: 300 by default. This bound corresponds to a memory
+ * limit too low for MinIO to run.
  */
 export const SHORTEST_QUEUE = 32;
-/** Bounds memory while a large download holds up the mirror. A listing finds what was discarded. */
+/**
+ * Maximum number of object versions in a batch. Limits memory use while a large download blocks the mirror. Further
+ * events are discarded, and a bucket listing finds their objects.
+ */
 export const LARGEST_BATCH = 10_000;
-/** MinIO pings every second. Ten missed pings mean a dead peer, not a busy link. */
+/**
+ * Idle timeout of the event stream. MinIO pings every second, so ten missed pings mean a dead peer, not a busy link.
+ */
 const SILENCE_MS = 10_000;
-/** As long as the silence: after that the marker or its event is lost. */
+/** Time to wait for the marker's event. After that, the marker or its event is considered lost. */
 const MARKER_MS = SILENCE_MS;
 
 export interface ObjectVersion {
   bucket: string;
   key: string;
   versionId: string;
+  /** Modification time on the data node's clock, in epoch milliseconds. */
   modified: number;
   size: number;
 }
 
+/** The fields of an S3 event notification that the mirror reads. */
 export interface S3Event {
   eventTime: string;
   s3: {
@@ -35,10 +43,11 @@ export interface S3Event {
   };
 }
 
+/** The object versions created between two consecutive marker objects. */
 export interface Batch {
-  /** The marker's time by the data node's clock, epoch ms. */
+  /** Time of the marker that ended the batch, on the data node's clock, in epoch milliseconds. */
   until: number;
-  /** Announced since the marker before. */
+  /** Object versions whose events arrived since the previous marker. */
   versions: ObjectVersion[];
   /** False if an event may have been dropped. */
   complete: boolean;
@@ -46,15 +55,21 @@ export interface Batch {
 
 type BucketSettings = Pick<MirrorSettings, "buckets" | "markerBucket">;
 
-/** Collects events until the expected marker. Local times are monotonic milliseconds. */
+/**
+ * Collects MinIO events into a batch until the expected marker's event arrives, and detects whether events may have
+ * been dropped. Local times (`sentAt`, `arrivedAt`) are monotonic milliseconds.
+ */
 export class Batcher {
   private readonly buckets: readonly string[];
   private readonly markerBucket: string;
   #versions: ObjectVersion[] = [];
   #discarded = false;
-  /** When the latest events arrived. */
+  /** Local arrival times of the most recent events, oldest first. */
   readonly #arrivals: number[] = [];
-  /** The least `published(last) - arrived(first)` over every SHORTEST_QUEUE consecutive events. It spans both clocks. */
+  /**
+   * Minimum of `publish time of the last event - arrival time of the first` over every window of
+   * MIN_EVENT_QUEUE_CAPACITY consecutive events. Includes the offset between the data node's clock and the local clock.
+   */
   #narrowest = Infinity;
   /** Upper bound of `data node's clock - local clock` at the previous marker. */
   #clockOffset = -Infinity;
@@ -65,12 +80,12 @@ export class Batcher {
     this.markerBucket = markerBucket;
   }
 
-  /** @param eTag of the marker that is about to be written */
+  /** Registers the ETag of the marker object that is about to be written. That marker's event ends the batch. */
   expect(eTag: string, sentAt: number): void {
     this.#marker = { eTag, sentAt };
   }
 
-  /** @returns the batch that this event ends */
+  /** Records an event. Returns the finished batch if the event belongs to the expected marker. */
   add({ eventTime, s3: { bucket, object } }: S3Event, arrivedAt: number): Batch | undefined {
     const published = Date.parse(eventTime);
     if (Number.isNaN(published)) throw new Error("MinIO sent an event without a time");
@@ -82,7 +97,7 @@ export class Batcher {
       return this.#cut(published, marker.sentAt);
     if (!this.buckets.includes(bucket.name)) return undefined;
     if (this.#versions.length === LARGEST_BATCH) this.#discarded = true;
-    // The sequencer is the version's modification time in nanoseconds.
+    // An event's `sequencer` is the version's modification time in nanoseconds, in hexadecimal.
     else
       this.#versions.push({
         bucket: bucket.name,
@@ -95,9 +110,10 @@ export class Batcher {
   }
 
   #cut(until: number, sentAt: number): Batch {
-    // Event times are truncated to milliseconds.
+    // Add 1 ms, because MinIO truncates event times to milliseconds.
     const clockOffset = until + 1 - sentAt;
-    // The queue can only have been full if a queue's worth of events was published before the first of them arrived.
+    // MinIO's queue can have overflowed only if enough events to fill it were published before the first of them
+    // arrived.
     const overflowed = this.#narrowest <= Math.max(clockOffset, this.#clockOffset);
     const batch = { until, versions: this.#versions, complete: !overflowed && !this.#discarded };
     this.#versions = [];
@@ -110,8 +126,9 @@ export class Batcher {
 }
 
 /**
- * Subscribes, and reads events as they come. A failure aborts `connection`, which ends every request of `s3`.
- * @returns writes a marker and waits for its batch; one call at a time
+ * Subscribes to MinIO's object-created events and reads them in the background. A failure aborts `connection`, which
+ * cancels all requests of `s3`.
+ * @returns a function that writes a marker object and waits for the batch that it ends. Calls must not overlap.
  */
 export async function subscribe(
   s3: S3,
@@ -129,7 +146,7 @@ export async function subscribe(
     clearTimeout(silence);
     waiting?.reject(signal.reason);
   });
-  // One subscription for all buckets: separate ones would have no order among them.
+  // Use one subscription for all buckets, because events are not ordered across subscriptions.
   const response = await s3.get("/?events=s3%3AObjectCreated%3A%2A&ping=1");
 
   async function drain(): Promise<never> {

@@ -1,4 +1,6 @@
-/** The objects in a stream's folder, and the time up to which they are complete. */
+/**
+ * Stores mirrored objects in a stream's folder, and records in `objects-until` the time up to which none is missing.
+ */
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -6,18 +8,20 @@ import type { ObjectVersion } from "./mirror-events";
 import type { S3 } from "./s3";
 import { readValue, replaceFile, syncFolder } from "./stream-files";
 
-/** Small objects spend their time waiting for a response or for the disk. */
+/** Number of parallel downloads. A small object's download mostly waits for the response or the disk. */
 const CONCURRENCY = 8;
 
 export class MirrorFolder {
   private readonly objects: string;
   private readonly incoming: string;
-  /** Bytes of the downloads in progress. */
+  /** Total size of the downloads in progress, in bytes. */
   #promised = 0;
-  /** An earlier process may have died before it synced its objects. */
+  /**
+   * Whether the folders need an fsync. Initially true, because an earlier process may have crashed before its fsync.
+   */
   #unsynced = true;
 
-  /** @param folder of the stream; never created here, so that a deleted stream stays deleted */
+  /** @param folder the stream's folder. It must exist: creating it here could bring back a deleted stream. */
   constructor(
     private readonly folder: string,
     private readonly reserveBytes: number,
@@ -29,28 +33,31 @@ export class MirrorFolder {
   }
 
   /**
-   * From when on objects may be missing.
-   * @param now by the data node's clock
-   * @returns by the same clock
+   * Returns the time after which objects may be missing from the folder. Both `now` and the result are epoch
+   * milliseconds on the data node's clock.
    */
   missingSince(now: number): number {
     const until = readValue(this.folder, "objects-until");
-    // Without a readable time, everything since the stream began is checked. Its base backup holds the older objects.
+    // If `objects-until` is missing or invalid, use the stream's start time. The base backup holds all older objects.
     const since = Date.parse(until ?? "") || now - (Date.now() - statSync(join(this.folder, "stream.json")).mtimeMs);
     return Math.min(since, now);
   }
 
-  /** Downloads the versions that are not here yet. */
+  /** Downloads the object versions that the folder does not contain yet. */
   async add(s3: S3, versions: AsyncGenerator<ObjectVersion>): Promise<void> {
     const work = async () => {
       for await (const version of versions) await this.#download(s3, version);
     };
-    // A failure closes the shared generator. No download may outlive this call.
+    // A failed download closes the shared generator, which stops the other workers. Wait for all of them, so that no
+    // download outlives this call.
     const results = await Promise.allSettled(Array.from({ length: CONCURRENCY }, work));
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
-  /** Declares that every object written before `until` has been added. */
+  /**
+   * Syncs the downloaded objects to disk, then records in `objects-until` that all objects written before `until` are
+   * mirrored.
+   */
   async advance(until: number): Promise<void> {
     if (this.#unsynced) {
       await syncFolder(this.objects);

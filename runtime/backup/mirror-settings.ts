@@ -1,27 +1,27 @@
 import type { DestinationSettings } from "../guardian/destination";
 
-/** What the job gvfx-backup-stream passes to its task `mirror`. */
+/** Settings that the gvfx-backup-stream job passes to its `mirror` task. */
 export interface MirrorSettings {
   environment: string;
-  /** Of Nomad. */
+  /** Nomad namespace. */
   namespace: string;
-  /** Those to mirror. */
+  /** MinIO buckets to mirror. */
   buckets: readonly string[];
   /** Base URL of MinIO. */
   objectstore: string;
-  /** The only bucket that the backup's key may write to. */
+  /** Bucket for the mirror's marker object. It is the only bucket that the backup's access key may write to. */
   markerBucket: string;
   /** Absolute path of STREAMS_FOLDER (contracts/backup-stream.ts). */
   streamsFolder: string;
-  /** Free space that the mirror leaves on the disk. */
+  /** Disk space that the mirror must leave free. */
   reserveBytes: number;
-  /** An older mark pages. */
+  /** Maximum age of the newest recovery point before a critical alert is sent. */
   maxLagMs: number;
-  /** Nomad variable with the StreamStatus. */
+  /** Path of the Nomad variable that holds the StreamStatus. */
   statusVariable: string;
-  /** The periodic job that takes base backups. */
+  /** Id of the periodic job that takes base backups. */
   backupJob: string;
-  /** While one of them is down, the mark cannot advance. */
+  /** Ids of the data-plane jobs that must be running for the recovery point to advance. */
   dataJobs: readonly string[];
   alerts: DestinationSettings;
 }

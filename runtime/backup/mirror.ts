@@ -1,4 +1,7 @@
-/** Mirrors new object versions into the current stream's folder. Buckets are listed only when events may be missing. */
+/**
+ * Mirrors new MinIO object versions into the current stream's folder. Follows MinIO's events, and lists the buckets
+ * only when events may have been missed.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe } from "../guardian/http";
 import { subscribe, type ObjectVersion } from "./mirror-events";
@@ -7,17 +10,23 @@ import type { MirrorSettings } from "./mirror-settings";
 import { S3, type S3Key } from "./s3";
 import { currentStream, readValue } from "./stream-files";
 
-/** Between two markers. It adds to the age of the recovery point. */
+/** Interval between two marker objects, each of which ends a batch of events. Adds to the age of the recovery point. */
 const TICK_MS = 1_000;
-/** A version gets its time shortly before a listing shows it, and the data node's clock may be corrected. */
+/**
+ * Extra time that a bucket listing looks back. MinIO timestamps a version shortly before it appears in listings, and
+ * the data node's clock may be adjusted.
+ */
 const LISTING_MARGIN_MS = 60_000;
-/** Each attempt lists all buckets, so a lasting failure, such as a full disk, is retried at most this rarely. */
+/**
+ * Maximum delay between retries after a persistent failure, such as a full disk. Retries back off because each one
+ * lists all buckets.
+ */
 const LONGEST_PAUSE_MS = 30_000;
 
 export class Mirror {
-  /** Why `objects-until` does not advance. */
+  /** The error that currently prevents objects from being mirrored, if any. */
   problem: string | undefined = undefined;
-  /** Listings since `objects-until` last advanced. */
+  /** Number of bucket listings since `objects-until` last advanced. Determines the retry backoff. */
   #listings = 0;
 
   constructor(
@@ -50,18 +59,18 @@ export class Mirror {
     }
   }
 
-  /** @returns the current stream's id, unless it has ended */
+  /** Returns the current stream's id, or undefined if there is no stream or it has ended. */
   #openStream(): string | undefined {
     const stream = currentStream(this.settings.streamsFolder);
     return stream && readValue(stream.folder, "ended") === undefined ? stream.id : undefined;
   }
 
-  /** Follows one stream over one connection, until either ends. */
+  /** Mirrors objects into one stream's folder. Throws when the stream ends or the connection to MinIO fails. */
   async #follow(id: string, connection: AbortController): Promise<never> {
     const { streamsFolder, objectstore, buckets, reserveBytes } = this.settings;
     const folder = new MirrorFolder(`${streamsFolder}/${id}`, reserveBytes);
     const s3 = new S3({ endpoint: objectstore, ...this.key }, connection.signal);
-    // On a timer, so that a long download does not hold up the next stream.
+    // Check for the stream's end on a timer, so that a long download does not delay the switch to the next stream.
     const watch = setInterval(() => {
       try {
         if (this.#openStream() !== id) throw new Error(`the stream ${id} has ended`);
@@ -93,7 +102,10 @@ export class Mirror {
   }
 }
 
-/** Noncurrent versions too: a row may name an object that was deleted since. */
+/**
+ * Yields all object versions modified at or after `since`. Includes noncurrent versions, because a database row may
+ * reference an object that was deleted later.
+ */
 async function* listVersions(s3: S3, buckets: readonly string[], since: number): AsyncGenerator<ObjectVersion> {
   for (const bucket of buckets)
     for await (const { versions } of s3.keys(bucket))

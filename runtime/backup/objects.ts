@@ -1,7 +1,7 @@
 /**
- * Copies every object that a dumped row may name: those that are there now, and
- * those that were deleted since the dump began. Objects are written before the row
- * that names them, and the buckets keep what was deleted: nothing is missing.
+ * Copies every MinIO object that a row in the Postgres dump may reference: all current objects, and those deleted since
+ * the dump began. This set is complete, because an object is written before the row that references it, and the
+ * versioned buckets retain deleted objects.
  */
 import { createHash } from "node:crypto";
 import { createWriteStream, mkdirSync, rmSync, statfsSync, writeFileSync, appendFileSync } from "node:fs";
@@ -10,14 +10,18 @@ import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { S3, Version } from "./s3";
 
-/** Small objects spend their time waiting for an answer; more at once would take disk and network from the app. */
+/**
+ * Number of parallel downloads. A small object's download mostly waits for the response, but more parallelism would
+ * take disk and network bandwidth from the app.
+ */
 const AT_ONCE = 8;
 const TRIES = 4;
-/** After the first failure; then twice, then four times as long: what restarts is back by then. */
+/** Delay before the first retry of a download. It doubles for each further retry, which gives MinIO time to restart. */
 const FIRST_PAUSE_MS = 1_000;
-/** Lines that are written together; keeps memory flat. */
+/** Number of objects that are downloaded before their inventory lines are written. Keeps memory use constant. */
 const BATCH = 512;
 
+/** One object's line in the backup's inventory, `objects.jsonl`. */
 export interface Line {
   bucket: string;
   key: string;
@@ -27,6 +31,7 @@ export interface Line {
   deleted?: true;
 }
 
+/** A bucket's totals in the backup manifest. `digest` is the SHA-256 of the bucket's inventory lines. */
 export interface BucketCount {
   objects: number;
   bytes: number;
@@ -34,6 +39,7 @@ export interface BucketCount {
   digest: string;
 }
 
+/** The version of an object to back up. `deleted` is true if the object's latest version is a delete marker. */
 interface SelectedVersion {
   version: Version;
   deleted: boolean;
@@ -41,20 +47,20 @@ interface SelectedVersion {
 
 interface CopyOptions {
   folder: string;
-  /** File that gets a line for each object. */
+  /** Path of the inventory file, which gets one JSON line per object. */
   inventory: string;
+  /** Objects deleted at or after this time (epoch milliseconds) are copied too. */
   deletedAfter: number;
-  /** Free space that is left on the disk of `folder`. */
+  /** Space that must stay free on the disk that holds `folder`. */
   reserveBytes: number;
   pauseMs?: number;
   log: (message: string) => void;
 }
 
 /**
- * The version of a key that belongs into the backup.
- * @param versions newest first
+ * Selects the version of an object to back up. Returns undefined if the object was deleted before `deletedAfter`.
+ * @param versions all versions of one key, newest first
  * @param deletedAfter epoch milliseconds
- * @returns undefined: it was gone before the dump began
  */
 export function wanted(versions: readonly Version[], deletedAfter: number): SelectedVersion | undefined {
   const [current] = versions;
@@ -65,7 +71,7 @@ export function wanted(versions: readonly Version[], deletedAfter: number): Sele
   return version && { version, deleted: true };
 }
 
-/** Why a key cannot be a file's path below its bucket's folder; undefined when it can. */
+/** Returns the reason why an object key is unsafe as a relative file path, or undefined if it is safe. */
 export function unsafeKey(key: string): string | undefined {
   if (key.length === 0 || key.includes("\0")) return "it is empty or holds a zero byte";
   const parts = key.split("/");
@@ -140,10 +146,7 @@ export async function copyObjects(
   return counts;
 }
 
-/**
- * @param bytes that are about to be written
- * @throws when less than the reserve would be left
- */
+/** Throws if writing `bytes` to `folder` would leave less than `reserve` bytes free. */
 function room(folder: string, bytes: number, reserve: number): void {
   const { bavail, bsize } = statfsSync(folder);
   const free = bavail * bsize;
@@ -177,7 +180,7 @@ async function download(
   return { sha256: hash.digest("hex"), contentType };
 }
 
-/** Several at once, the results in order. */
+/** Maps `items` with at most CONCURRENCY calls of `work` in progress. Results are in the order of `items`. */
 async function together<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = new Array(items.length);
   let next = 0;
@@ -204,7 +207,7 @@ async function patiently<R>(work: () => Promise<R>, pauseMs: number, report: (re
       return await work();
     } catch (error) {
       const { status, message } = error as { status?: number; message: string };
-      // 4xx is the answer, and stays so.
+      // Do not retry a 4xx response, because it would not change.
       if (attempt === TRIES || (status !== undefined && status < 500)) throw error;
       report(message);
       await new Promise((resolve) => setTimeout(resolve, pauseMs * 2 ** (attempt - 1)));

@@ -1,4 +1,7 @@
-/** The last step of every run, failed or not: records the outcome for the guardian and the operator, and sends the alerts. */
+/**
+ * The backup job's `report` task, which ends every run, including a failed one. Records the outcome in a Nomad variable
+ * for the guardian and the operator, and sends alerts.
+ */
 import { sendAlert, sendHeartbeat, type Secrets } from "../guardian/destination";
 import { call, describe, parsed, type Answer } from "../guardian/http";
 import type { NomadAccess, Run, Runtime, Settings } from "./run";
@@ -7,14 +10,16 @@ import { latest, newestPoint, parseSnapshots, recoverableFrom } from "./snapshot
 const TIMEOUT_MS = 10_000;
 const TRIES = 5;
 const LONGEST_REASON = 400;
-/** In place of the id of a repository that an earlier release did not record. */
+/** Placeholder for a restic repository id that an earlier release did not record in the status. */
 const UNRECORDED = "-";
 
+/** Credentials for writing the backup status to Nomad and for sending alerts. */
 export interface ReportAccess {
   nomad: NomadAccess;
   alertSecrets: Secrets;
 }
 
+/** Items of the Nomad variable that holds the backup status (BackupStatus in contracts/backup.ts). */
 export type Items = Record<string, string>;
 
 interface RunOutcome {
@@ -23,6 +28,7 @@ interface RunOutcome {
   warning: string | undefined;
 }
 
+/** The fields of the summary message of `restic backup --json` that the report reads. */
 interface ResticSummary {
   snapshot_id?: string;
   total_bytes_processed?: number;
@@ -33,7 +39,7 @@ interface NomadVariable {
   ModifyIndex?: number;
 }
 
-/** What the status says after this run. */
+/** Computes the new backup status from the previous status and this run's step files. */
 export function outcome(
   run: Run,
   before: Items,
@@ -48,7 +54,7 @@ export function outcome(
   const other = otherRepository(run, expected[node], repository);
   const copied = copies ? (newestPoint(parseSnapshots(run.read("copied"))) ?? before.copied) : undefined;
   if (!summary?.snapshot_id) {
-    // A run whose base backup failed may still have stored and copied a stream.
+    // A run whose base backup failed may still have stored a stream snapshot and copied it to S3.
     const failure = reason(run);
     const recoveryPoint = other
       ? before.recoveryPoint
@@ -59,7 +65,7 @@ export function outcome(
       warning: undefined,
     };
   }
-  // The former repository stays recorded: the next run is compared with it, too.
+  // Keep the previous repository id in the status, so that the next run is also compared with it.
   if (other)
     return {
       items: { ...before, repository: before.repository ?? "unknown", lastFailure: at, failure: other },
@@ -110,8 +116,8 @@ function defined(items: Record<string, string | undefined>): Items {
 }
 
 /**
- * The repository of each node that has stored a run. After the data has moved to another node, none is expected: a node may have been replaced.
- * Earlier releases recorded only the backup node's, or none.
+ * Returns the expected restic repository id for each node that has stored a backup. Returns none after the data node
+ * has changed, because a node may have been replaced. Earlier releases recorded only the backup node's id, or no id.
  */
 function expectedRepositories(before: Items, dataNode: string, backupNode: string): Record<string, string> {
   if (!before.lastSuccess || (before.dataNode ?? dataNode) !== dataNode) return {};
@@ -120,8 +126,8 @@ function expectedRepositories(before: Items, dataNode: string, backupNode: strin
 }
 
 /**
- * Why a stored run does not count: it went into another repository than this node's earlier runs,
- * for example because the disk is not mounted, and no operator has accepted that.
+ * Returns a failure message if this run used a different restic repository than the node's earlier runs, for example
+ * because the disk is not mounted. Returns undefined if the operator has accepted the new repository.
  */
 function otherRepository(run: Run, expected: string | undefined, repository: string): string | undefined {
   if (expected === undefined || expected === repository || run.read("accepted") !== undefined) return undefined;
@@ -143,13 +149,13 @@ function reason(run: Run): string {
   return "the run was not stored: see the log of the task restic";
 }
 
-/** @returns whether the run succeeded */
+/** Updates the backup status, then sends any alerts and the heartbeat. Returns whether the run succeeded. */
 export async function report(run: Run, settings: Settings, access: ReportAccess, runtime: Runtime): Promise<boolean> {
   const status = new Status(settings, access, runtime);
   const { before, after } = await status.update((items) => outcome(run, items, { ...settings, now: runtime.now() }));
   const { failure, warning } = after;
   const failedBefore = (before.lastFailure ?? "") > (before.lastSuccess ?? "");
-  // One alert when the failures begin, and one when they end. In between, the guardian and the dead man's switch alert.
+  // Alert only on the first failure and on recovery. The guardian and the dead man's switch cover the time in between.
   if (failure !== undefined && !failedBefore)
     await alert(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
   if (failure === undefined && failedBefore)
@@ -168,7 +174,7 @@ export async function report(run: Run, settings: Settings, access: ReportAccess,
   return failure === undefined;
 }
 
-/** The Nomad variable, changed by check-and-set. */
+/** The Nomad variable that holds the backup status. Updates use check-and-set, and are retried. */
 class Status {
   private readonly namespace: string;
   private readonly path: string;
@@ -235,7 +241,7 @@ async function alert(
     summary,
     ...items,
   };
-  // A failure is alerted only once, so a delivery that fails is tried again.
+  // Retry a failed delivery, because later runs do not repeat the alert.
   for (let attempt = 1; attempt <= TRIES; attempt += 1) {
     try {
       return await sendAlert(alerts, alertSecrets, body);

@@ -1,55 +1,60 @@
-/** What the tasks of a run tell each other: files in the folder that they share. */
+/** Settings of a backup run, and the shared folder through which the run's tasks exchange results. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DestinationSettings } from "../guardian/destination";
 
+/** Settings that the gvfx-backup job passes to its `collect` and `report` tasks. */
 export interface Settings {
   environment: string;
-  /** Of Nomad. */
+  /** Nomad namespace. */
   namespace: string;
   buckets: readonly string[];
   /** Base URL of MinIO. */
   objectstore: string;
-  /** Objects whose deletion is at most this much older than the dump's start are copied too. */
+  /** Margin for clock skew: objects deleted up to this long before the dump began are copied too. */
   deletedMarginMs: number;
-  /** What hangs for longer is ended. */
+  /** Timeout of one backup step, such as the Postgres dump. */
   stepMs: number;
-  /** No `vault` in an environment without Vault. */
+  /** Whether Consul and Vault snapshots are permitted. `vault` is absent in an environment without Vault. */
   clusterSnapshots: { consul: Permission; vault?: Permission & { address?: string; caFile?: string } };
-  /** Free space that a run leaves on the node's disk. */
+  /** Disk space that a run must leave free on its node. */
   reserveBytes: number;
-  /** Node that holds the data: where it changes, so does the backups' volume. */
+  /** Name of the node that runs Postgres and MinIO. When it changes, backups move to another node's volume. */
   dataNode: string;
-  /** The other app node. */
+  /** Name of the app node that is not the data node. It normally stores the backups. */
   backupNode: string;
-  /** Whether there is a second copy in S3. */
+  /** Whether backups are also copied to S3. */
   copies: boolean;
-  /** Nomad variable with the outcome. */
+  /** Path of the Nomad variable that holds the backup status. */
   statusVariable: string;
   alerts: DestinationSettings;
 }
 
+/** Whether the environment permits snapshots of a cluster, and if not, why. */
 export interface Permission {
   permitted: boolean;
   reason?: string;
 }
 
+/** Token and endpoint for the Nomad API. The Unix socket takes precedence over `address`. */
 export interface NomadAccess {
   socketPath?: string;
   address?: string;
   token: string;
 }
 
+/** Clock, logger and initial retry delay of a backup step. */
 export interface Runtime {
   now: () => number;
   log: (message: string) => void;
   pauseMs?: number;
 }
 
+/** The folder shared by the tasks of one backup run. Tasks report their results as step files in `steps/`. */
 export class Run {
   private readonly steps: string;
 
-  /** @param folder that the tasks share: NOMAD_ALLOC_DIR/data */
+  /** @param folder the tasks' shared folder, NOMAD_ALLOC_DIR/data */
   constructor(private readonly folder: string) {
     this.steps = join(folder, "steps");
     mkdirSync(this.steps, { recursive: true, mode: 0o700 });
@@ -59,25 +64,25 @@ export class Run {
     return join(this.folder, name);
   }
 
-  /** What a step left; undefined while it has not. */
+  /** Returns the content of a step file, or undefined if it does not exist yet. */
   read(name: string): string | undefined {
     try {
       return readFileSync(join(this.steps, name), "utf8");
     } catch (error) {
-      // Only what is not there is waited for: a folder that may not be read would be waited for in vain.
+      // Rethrow all errors except a missing file. Otherwise, callers would keep polling a file that they cannot read.
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       throw error;
     }
   }
 
-  /** Whole or not at all. */
+  /** Writes a step file atomically. */
   write(name: string, text: string): void {
     const file = join(this.steps, name);
     writeFileSync(`${file}.new`, text, { mode: 0o600 });
     renameSync(`${file}.new`, file);
   }
 
-  /** Facts that a shell script left, a line each: name=value. */
+  /** Parses a step file of `name=value` lines. Returns undefined if the file does not exist yet. */
   facts(name: string): Record<string, string> | undefined {
     const text = this.read(name);
     return text === undefined

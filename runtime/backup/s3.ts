@@ -1,19 +1,22 @@
-/** The part of S3 that the backup uses: it lists a bucket's versions, reads one of them as a stream, and writes the mirror's marker. */
+/** A minimal S3 client for the backup: lists object versions, downloads them, and writes the mirror's marker object. */
 import * as http from "node:http";
 import * as https from "node:https";
 import { AwsV4Signer } from "aws4fetch";
 
-/** S3's own limit for one answer. */
+/** Number of versions requested per listing page, which is the maximum that S3 allows. */
 const PAGE = 1000;
-/** After this much silence the connection counts as lost: MinIO sends what it has at once. */
+/** Idle timeout after which a connection to MinIO is considered lost. MinIO normally responds without delay. */
 const SILENCE_MS = 60_000;
 const LONGEST_ANSWER = 16 * 2 ** 20;
 
+/** An entry of a ListObjectVersions response: an object version or a delete marker. */
 export interface Version {
   key: string;
   versionId: string;
   latest: boolean;
+  /** Whether this entry is a delete marker. */
   marker: boolean;
+  /** Modification time in epoch milliseconds. */
   modified: number;
   size: number;
 }
@@ -29,7 +32,7 @@ export interface S3Access extends S3Key {
   endpoint: string;
 }
 
-/** @param text of an XML element */
+/** Decodes the entities and character references in an XML element's text. */
 function decoded(text: string): string {
   return text.replace(
     /&(?:lt|gt|quot|apos|amp|#(\d+)|#x([0-9a-fA-F]+));/g,
@@ -56,10 +59,11 @@ function element(xml: string, name: string): string | undefined {
 
 const unescaped = (text: string): string => decodeURIComponent(text.replaceAll("+", "%20"));
 
-/** One page of ListObjectVersions. Its lists are flat, so it takes no parser. */
+/** Parses one page of a ListObjectVersions response. Its entries are flat, so no XML parser is needed. */
 export function parsePage(xml: string): { versions: Version[]; next: VersionReference | undefined } {
   if (!xml.includes("<ListVersionsResult")) throw new Error("MinIO returned an invalid version listing");
-  // The request asks for it, since XML cannot hold every character of a key. A server that does not support it leaves this element out.
+  // The request specifies URL encoding, because XML cannot represent every character of a key. A server that does not
+  // support URL encoding omits `EncodingType`.
   const inUrlEncoding = element(xml, "EncodingType") === "url";
   const keyOf = (body: string, name: string) => {
     const text = element(body, name);
@@ -84,7 +88,7 @@ export function parsePage(xml: string): { versions: Version[]; next: VersionRefe
   return { versions, next: { key, versionId: element(xml, "NextVersionIdMarker") ?? "" } };
 }
 
-/** @param path of a key: each part by itself */
+/** Percent-encodes each path segment of an object key, and keeps the slashes. */
 const encodedKey = (path: string): string =>
   path
     .split("/")
@@ -100,10 +104,10 @@ export class S3 {
   private readonly signal: AbortSignal | undefined;
   private readonly transport: typeof http | typeof https;
   private readonly agent: http.Agent;
-  /** Requests in progress. */
+  /** One cancel function for each request in progress. */
   readonly #cancels = new Set<(reason: Error) => void>();
 
-  /** @param signal ends every request, and closes the connections */
+  /** @param signal when aborted, cancels all requests and closes the connections */
   constructor({ endpoint, keyId, secret }: S3Access, signal?: AbortSignal) {
     this.endpoint = endpoint.replace(/\/$/, "");
     this.keyId = keyId;
@@ -117,7 +121,7 @@ export class S3 {
     });
   }
 
-  /** @returns an answer with status 200, its body not read yet */
+  /** Sends a signed GET request, and returns the response with its body unread. Throws unless the status is 200. */
   get(pathAndQuery: string): Promise<http.IncomingMessage> {
     return this.#request("GET", pathAndQuery);
   }
@@ -170,12 +174,12 @@ export class S3 {
     });
   }
 
-  /** @returns whether deleted objects are kept */
+  /** Returns whether the bucket has versioning enabled, and therefore retains deleted objects. */
   async versioned(bucket: string): Promise<boolean> {
     return element(await text(await this.get(`/${bucket}?versioning=`)), "Status") === "Enabled";
   }
 
-  /** The versions of each key, newest first; keys in the order of their bytes. */
+  /** Yields each key of a bucket, in byte order, with its versions, newest first. */
   async *keys(bucket: string): AsyncGenerator<{ key: string; versions: Version[] }> {
     let held: Version[] = [];
     let from: VersionReference | undefined;
@@ -193,7 +197,7 @@ export class S3 {
       for (const version of [...held, ...page.versions])
         byKey.set(version.key, [...(byKey.get(version.key) ?? []), version]);
       const keys = [...byKey.keys()].sort(byBytes);
-      // The last key's list may go on with the next page.
+      // Hold back the last key, because its versions may continue on the next page.
       held = page.next ? (byKey.get(keys[keys.length - 1]) ?? []) : [];
       for (const key of page.next ? keys.slice(0, -1) : keys)
         yield { key, versions: newestFirst(byKey.get(key) ?? []) };

@@ -1,5 +1,9 @@
-/** What a repository can restore, from the table of its snapshots that the task restic leaves (constructs/jobs/backup-retention.ts). */
+/**
+ * Computes the recovery points of a restic repository from the snapshot table that the `restic` task writes. See
+ * constructs/jobs/backup-table.awk for the table's format.
+ */
 
+/** A row of the snapshot table: a base backup or a stream snapshot. Times are ISO 8601. */
 export interface Snapshot {
   kind?: string;
   run?: string;
@@ -31,7 +35,10 @@ export function latest(times: readonly (string | undefined)[]): string | undefin
   return times.filter((time) => time !== undefined).sort((a, b) => Date.parse(b) - Date.parse(a))[0];
 }
 
-/** A stream snapshot restores nothing without its base. */
+/**
+ * Returns the time range that each base backup can restore together with its stream snapshots. Ignores a stream
+ * snapshot whose base backup is missing, because it cannot be restored.
+ */
 function ranges(snapshots: readonly Snapshot[]): RecoverableRange[] {
   return snapshots.flatMap(({ kind, run, stream, from }) => {
     const until = latest(snapshots.filter((other) => other.run === run).map((other) => other.until));
@@ -43,7 +50,7 @@ export function newestPoint(snapshots: readonly Snapshot[]): string | undefined 
   return latest([...snapshots.map(({ started }) => started), ...ranges(snapshots).map(({ until }) => until)]);
 }
 
-/** Start of a stream's newest unbroken range. */
+/** Returns the start of a stream's most recent gap-free range of recovery points. */
 export function recoverableFrom(snapshots: readonly Snapshot[], stream: string): string | undefined {
   const [newest, ...older] = ranges(snapshots)
     .filter((range) => range.stream === stream)

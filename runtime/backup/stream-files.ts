@@ -1,9 +1,9 @@
-/** Reads and writes the files of contracts/backup-stream.ts, which other tasks change at the same time. */
+/** Reads and writes a backup stream's files (contracts/backup-stream.ts), which other tasks modify concurrently. */
 import { readFileSync } from "node:fs";
 import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 
-/** @returns trimmed; undefined if the file is missing or empty */
+/** Returns a file's trimmed content, or undefined if the file is missing or empty. */
 export function readValue(folder: string, name: string): string | undefined {
   try {
     return readFileSync(join(folder, name), "utf8").trim() || undefined;
@@ -24,8 +24,8 @@ export function currentStream(streamsFolder: string): { id: string; folder: stri
 }
 
 /**
- * Replaces a file atomically. Its content is on disk before it has its name.
- * @param temporary on the same file system
+ * Replaces a file atomically: writes a temporary file, syncs it to disk, and renames it.
+ * @param temporary path of the temporary file, which must be on the same file system as `file`
  */
 export async function replaceFile(
   file: string,
@@ -34,7 +34,7 @@ export async function replaceFile(
 ): Promise<void> {
   const handle = await open(temporary, "w", 0o600);
   try {
-    // Unlike write(), this does not stop after a part of the chunk.
+    // Use writeFile(), because write() may write only part of a chunk.
     for await (const chunk of chunks) await handle.writeFile(chunk);
     await handle.sync();
   } finally {
@@ -43,7 +43,7 @@ export async function replaceFile(
   await rename(temporary, file);
 }
 
-/** Makes the names in a folder survive a power loss. */
+/** Calls fsync on a folder, so that its entries survive a power loss. */
 export async function syncFolder(folder: string): Promise<void> {
   const handle = await open(folder, "r");
   try {

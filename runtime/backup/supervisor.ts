@@ -1,4 +1,7 @@
-/** Watches the current stream: publishes its status, pages for a broken WAL chain or a late mark, and starts its base backup. */
+/**
+ * Supervises the current backup stream: publishes its status, alerts on a broken WAL chain or a stale recovery point,
+ * and starts a base backup if the stream has none.
+ */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { sendAlert, type Secrets } from "../guardian/destination";
@@ -8,21 +11,22 @@ import type { NomadAccess } from "./run";
 import { currentStream, readValue, replaceFile } from "./stream-files";
 
 const TICK_MS = 1_000;
-/** After a failure. Also within the rate limits of the alert destinations. */
+/** Delay before a failed supervisor action is retried. Long enough for the rate limits of the alert destinations. */
 const RETRY_MS = 5_000;
-/** STREAM_REPORT_SECONDS of contracts/backup-stream.ts. */
+/** Interval between status updates. Must match STREAM_REPORT_SECONDS in contracts/backup-stream.ts. */
 export const REPORT_MS = 10_000;
-/** Shorter than REPORT_MS, so that one lost request costs one report. */
+/** Timeout of a Nomad request. Shorter than REPORT_INTERVAL_MS, so that a lost request skips only one status update. */
 const NOMAD_TIMEOUT_MS = 5_000;
-/** A healthy mark is a few seconds old. */
+/** Age above which the recovery point counts as stalled. A healthy stream's is a few seconds old. */
 const STALLED_MS = 10_000;
-/** From the end of a forced run that left no base backup to the next one. It doubles each time. */
+/** Initial delay between a forced run that produced no base backup and the next forced run. Doubles each time. */
 const FIRST_BACKOFF_MS = 60_000;
-/** By then the job's own schedule has tried again. */
+/** Maximum delay between forced backup runs. Within this time, the job's own schedule has also started a run. */
 const LONGEST_BACKOFF_MS = 1_800_000;
-/** In the streams' folder: what has been paged, for the next process. */
+/** File in the streams folder that records the alerts already sent, so that a restart does not repeat them. */
 const ALERTED_FILE = "alerted.json";
 
+/** Items of the stream's status variable in Nomad. The fields are documented in contracts/backup-stream.ts. */
 export interface StreamStatus {
   reportedAt?: string;
   stream?: string;
@@ -33,6 +37,7 @@ export interface StreamStatus {
   broken?: string;
 }
 
+/** The fields of an entry in Nomad's job list that the supervisor reads. */
 export interface JobStub {
   ID: string;
   ParentID: string;
@@ -51,6 +56,7 @@ export interface Runtime {
   mirrorProblem: () => string | undefined;
 }
 
+/** Alerts already sent: the time of the last reported WAL chain break, and whether a lag alert is active. */
 interface SentAlerts {
   brokenAt?: string;
   late?: boolean;
@@ -60,9 +66,14 @@ export class Supervisor {
   #published = { at: -Infinity, phase: "" };
   #force = { notBefore: -Infinity, backoffMs: 0 };
   #alerted: SentAlerts | undefined;
-  /** Both alerts write one file, in turn. */
+  /**
+   * The latest write of SENT_ALERTS_FILE. Writes are chained, because the break alert and the lag alert share the file.
+   */
   #saving = Promise.resolve();
-  /** The lag counts from here at the earliest: the start of this process, the newest mark, or the data plane's downtime. */
+  /**
+   * Time from which the backup lag is measured: the latest of this process's start, the newest recovery point, and the
+   * last time that the data plane was found down.
+   */
   #excusedUntil: number;
 
   constructor(
@@ -73,7 +84,7 @@ export class Supervisor {
     this.#excusedUntil = runtime.now();
   }
 
-  /** Each duty has its own loop, so that an outage of Nomad delays no alert, nor the reverse. */
+  /** Runs each supervisor action in its own loop, so that a Nomad outage does not delay alerts, and vice versa. */
   async run(): Promise<void> {
     await Promise.all([
       this.#repeat("the status cannot be published", () => this.publish()),
@@ -104,7 +115,10 @@ export class Supervisor {
     return { ...common, stream: stream.id, until, base: readValue(stream.folder, "base"), problem };
   }
 
-  /** Writes the Nomad variable when it is due, and at once when a stream begins, gets its first mark or gets a base. */
+  /**
+   * Writes the stream's status to its Nomad variable every REPORT_INTERVAL_MS, and immediately when a stream begins,
+   * breaks, or gets its first recovery point or a base backup.
+   */
   async publish(): Promise<void> {
     const { namespace, statusVariable } = this.settings;
     const status = this.status();
@@ -117,7 +131,10 @@ export class Supervisor {
     this.#published = { at, phase };
   }
 
-  /** The receiver records only unexpected breaks: neither the first stream nor one after a restore. */
+  /**
+   * Sends one critical alert per break in the WAL chain. The WAL receiver records only unexpected breaks, so neither
+   * the first stream nor a new stream after a restore causes an alert.
+   */
   async alertBreak(): Promise<void> {
     const status = this.status();
     if (status.brokenAt === undefined || status.brokenAt === this.#readAlerted().brokenAt) return;
@@ -129,6 +146,7 @@ export class Supervisor {
     await this.#recordAlerted({ brokenAt: status.brokenAt });
   }
 
+  /** Sends one critical alert when the backup lag exceeds `maxLagMs`, and an info alert when the stream catches up. */
   async alertLag(): Promise<void> {
     const { maxLagMs } = this.settings;
     const status = this.status();
@@ -155,14 +173,14 @@ export class Supervisor {
     await this.#recordAlerted({ late: true });
   }
 
-  /** Forces a run of the periodic job for a stream that has a mark but no base backup. */
+  /** Forces a run of the periodic backup job if the stream has a recovery point but no base backup. */
   async ensureBase(): Promise<void> {
     const { backupJob } = this.settings;
     if (this.status().base !== undefined) this.#force = { notBefore: -Infinity, backoffMs: 0 };
     if (!this.#needsBase()) return;
     const jobs = await this.#jobs(backupJob);
     const now = this.runtime.now();
-    // A forced run ignores prohibit_overlap.
+    // Check for an active run first, because Nomad ignores prohibit_overlap for a forced run.
     if (jobs.some(({ ParentID, Status }) => ParentID === backupJob && Status !== "dead"))
       this.#force.notBefore = now + this.#force.backoffMs;
     else if (
@@ -170,7 +188,7 @@ export class Supervisor {
       jobs.some(({ ID, Stop }) => ID === backupJob && !Stop) &&
       this.#needsBase()
     ) {
-      // Counted before the request: a run may start although no response arrives.
+      // Increase the backoff before sending the request, because a run may start even if the response is lost.
       const backoffMs = Math.min(this.#force.backoffMs * 2 || FIRST_BACKOFF_MS, LONGEST_BACKOFF_MS);
       this.#force = { notBefore: now + backoffMs, backoffMs };
       await this.#nomad("POST", `job/${backupJob}/periodic/force`);
@@ -178,13 +196,18 @@ export class Supervisor {
     }
   }
 
-  /** A stream that does not advance could not be joined by a base backup. */
+  /**
+   * Returns whether the stream is healthy and lacks a base backup. A base backup cannot be linked to a stalled stream.
+   */
   #needsBase(): boolean {
     const { until, base, problem } = this.status();
     return until !== undefined && base === undefined && problem === undefined;
   }
 
-  /** A restore stops the data plane on purpose, and an outage of it has its own alerts. Without Nomad's word, it counts as running. */
+  /**
+   * Returns whether a data-plane job is down, which suppresses the lag alert: a restore stops these jobs on purpose,
+   * and an outage has its own alerts. A job counts as running if the Nomad request fails.
+   */
   async #dataPlaneDown(): Promise<boolean> {
     const down = async (id: string) =>
       !(await this.#jobs(id)).some(({ ID, Status, Stop }) => ID === id && Status === "running" && !Stop);
@@ -195,7 +218,7 @@ export class Supervisor {
     return (this.#alerted ??= parsed(readValue(this.settings.streamsFolder, ALERTED_FILE) ?? "") ?? {});
   }
 
-  /** Memory first: a full disk must not repeat the page. */
+  /** Records a sent alert in memory first and then on disk, so that a full disk does not cause repeated alerts. */
   async #recordAlerted(change: SentAlerts): Promise<void> {
     this.#alerted = { ...this.#readAlerted(), ...change };
     const file = join(this.settings.streamsFolder, ALERTED_FILE);

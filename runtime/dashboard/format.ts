@@ -8,7 +8,7 @@ const UNITS: readonly (readonly [string, number])[] = [
   ["s", 1],
 ];
 
-/** @returns in its two largest units */
+/** Formats a duration in its two largest units, such as "1 h 2 min". */
 export function formatDuration(seconds: number): string {
   if (seconds > 0 && seconds < 1) return `${Math.round(seconds * 1000)} ms`;
   const whole = Math.round(seconds);
@@ -23,13 +23,10 @@ const DAY: Intl.DateTimeFormatOptions = { month: "short", day: "numeric" };
 const MINUTE: Intl.DateTimeFormatOptions = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
 const SECOND: Intl.DateTimeFormatOptions = { ...MINUTE, second: "2-digit" };
 
-/** @param at Unix time */
+/** Formats a Unix time in seconds as a local date and time. */
 export const formatTime = (at: number): string => new Date(at * 1000).toLocaleString(undefined, { ...DAY, ...SECOND });
 
-/**
- * @param times evenly spaced
- * @returns axis labels, precise enough to differ
- */
+/** Returns time-axis labels for evenly spaced Unix times, with enough precision to distinguish adjacent ticks. */
 export function formatTicks(times: readonly number[]): string[] {
   const spacing = times[1] - times[0];
   const options = spacing >= 86_400 ? DAY : spacing < 60 ? SECOND : MINUTE;

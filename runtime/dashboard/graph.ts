@@ -1,11 +1,14 @@
-/** Draws one panel with uPlot. */
+/** Draws a dashboard panel's graph with uPlot. */
 import type { Panel } from "../../constructs/metrics/screen";
 import { FORMATS, formatTicks } from "./format";
 import type { Series, TimelineEvent, TimeWindow } from "./timeline";
 
 const COLOURS = ["#2f6fde", "#e07b00", "#2a9d55", "#c2367f", "#7a5cd6", "#0f97a8", "#9a7a00", "#c0492b", "#6b7688"];
 
-/** @param place follows the panel's heading */
+/**
+ * Draws a panel's graph with its event markers and alert threshold, and shows the latest value in the panel's heading.
+ * @param container element to draw in. Its previous sibling must be the panel's heading.
+ */
 export function drawGraph(
   { title, by, unit, limit }: Panel,
   found: readonly Series[],
@@ -19,7 +22,7 @@ export function drawGraph(
   const names = sorted.map(nameOf);
   const rows = sorted.map(({ values }) => {
     const at = new Map(values.map(([time, value]) => [time, Number(value)]));
-    // A ratio without requests is NaN.
+    // Draw missing and non-finite values as gaps. For example, the error ratio is NaN while there are no requests.
     return times.map((time) => at.get(time) ?? NaN).map((value) => (Number.isFinite(value) ? value : null));
   });
   place.previousElementSibling?.replaceChildren(`${title}: ${formatLatest(unit, names, rows)}`);
@@ -53,10 +56,10 @@ export function drawGraph(
   const options: uPlot.Options = {
     width: place.clientWidth,
     height: 160,
-    // Room for half of the last time label.
+    // The right padding leaves room for half of the last time label.
     padding: [10, 30, 0, 0],
     cursor: { sync: { key: "time" } },
-    // From zero, so that a small change does not look large.
+    // Include zero in the y axis, so that a small change does not look large.
     scales: {
       y: { range: (_, low, high) => (unit === "yes" ? [0, 1.2] : [Math.min(0, low), Math.max(high, 1) * 1.1]) },
     },
@@ -66,7 +69,7 @@ export function drawGraph(
         ...axis,
         size: 76,
         ...(stepped ? { splits: () => [0, 1] } : {}),
-        // Rounding gives neighbouring ticks the same label.
+        // Omit fractional ticks of a count, because rounding would give adjacent ticks the same label.
         values: (_, ticks) => ticks.map((tick) => (unit === "count" && !Number.isInteger(tick) ? "" : format(tick))),
       },
     ],
@@ -86,7 +89,10 @@ export function drawGraph(
   new uPlot(options, [times, ...rows], place);
 }
 
-/** @returns the worst of the newest values */
+/**
+ * Formats the worst of the series' latest values for a panel's heading. For a yes/no panel, lists the series whose
+ * latest value is yes.
+ */
 export function formatLatest(
   unit: Panel["unit"],
   names: readonly string[],

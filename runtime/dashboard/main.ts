@@ -1,4 +1,4 @@
-/** The dashboard: queries Prometheus for what screen.json names, and fills the page. */
+/** Entry point of the dashboard page: runs the Prometheus queries defined in screen.json and renders the results. */
 import type { Screen } from "../../constructs/metrics/screen";
 import { formatDuration, formatTime } from "./format";
 import { drawGraph } from "./graph";
@@ -19,11 +19,17 @@ const RANGES: Readonly<Record<string, number>> = {
   "30d": 2_592_000,
 };
 const GRAPH_POINTS = 300;
-/** Prometheus returns at most 11,000 points per series; an event may be as short as a scrape. */
+/**
+ * Number of points in an event query. Close to Prometheus' limit of 11,000 per series, because an event may last only
+ * one scrape interval.
+ */
 const EVENT_POINTS = 10_000;
 const MAX_EVENTS = 12;
 const REFRESH_MS = 30_000;
-/** Shorter than a refresh: a request that hangs must not leave an old state on the page. */
+/**
+ * Timeout of a Prometheus request. Shorter than the refresh interval, so that a hung request does not leave stale data
+ * on the page.
+ */
 const TIMEOUT_MS = 20_000;
 
 async function request<Data>(path: string, parameters: Record<string, string> = {}): Promise<Data> {
@@ -103,7 +109,7 @@ async function showAlerts(): Promise<void> {
   );
 }
 
-/** @param events oldest first */
+/** Lists the most recent events on the page, newest first. `events` must be sorted oldest first. */
 function showEvents(events: readonly TimelineEvent[], { to, step }: TimeWindow): void {
   const items = events
     .slice(-MAX_EVENTS)
@@ -120,7 +126,7 @@ function showEvents(events: readonly TimelineEvent[], { to, step }: TimeWindow):
   fill("events", ...(items.length > 0 ? items : [element("li", "", "None in this time range.")]));
 }
 
-/** @param range seconds */
+/** Queries and renders the events and graphs of the last `range` seconds. */
 async function showHistory(range: number): Promise<void> {
   const now = Date.now() / 1000;
   const whole = fitWindow({ now, range, points: EVENT_POINTS });
@@ -131,7 +137,7 @@ async function showHistory(range: number): Promise<void> {
   const events = found.flat().sort((a, b) => a.at - b.at);
   const window = fitWindow({ now, range, points: GRAPH_POINTS, firstSample: first && Number(first.value[1]) });
   const series = await Promise.all(places.map(({ panel }) => queryRange(panel.expr, window)));
-  // The operator chose another range meanwhile.
+  // Discard the results if the operator selected another range while the queries ran.
   if (range !== RANGES[selectedRange()]) return;
   showEvents(events, whole);
   fill(
@@ -141,7 +147,7 @@ async function showHistory(range: number): Promise<void> {
   places.forEach(({ panel, place }, index) => drawGraph(panel, series[index], events, window, place));
 }
 
-/** @param range seconds */
+/** Replaces the event list with a query error, and empties the graphs. `range` is in seconds. */
 function clearHistory(error: unknown, range: number): void {
   fill("events", failure(error));
   fill("period");
@@ -149,7 +155,7 @@ function clearHistory(error: unknown, range: number): void {
   for (const { panel, place } of places) drawGraph(panel, [], [], window, place);
 }
 
-/** @returns a key of RANGES */
+/** Returns the time range selected by the URL fragment, as a key of TIME_RANGES. */
 const selectedRange = (): string => (Object.hasOwn(RANGES, location.hash.slice(1)) ? location.hash.slice(1) : "6h");
 
 async function refresh(): Promise<void> {
@@ -183,7 +189,7 @@ const places = screen.sections.flatMap(({ title, panels }) => {
 });
 addEventListener("hashchange", refresh);
 let width = 0;
-// Fires once at the start, and again whenever drawing changes the height, which needs no refresh.
+// Refresh on page load and when the width changes. Ignore height changes, which drawing the graphs causes.
 new ResizeObserver(([{ contentRect }]) => {
   if (contentRect.width === width) return;
   width = contentRect.width;

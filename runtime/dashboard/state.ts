@@ -1,7 +1,8 @@
-/** Judges the current state. Missing data is unknown, never healthy. */
+/** Computes the dashboard's status cards. Missing data is shown as unknown, never as healthy. */
 import type { CurrentState } from "../../constructs/metrics/screen";
 import { formatDuration, formatTime } from "./format";
 
+/** One element of a Prometheus instant query's result. `value` is `[Unix time, value]`. */
 export interface Sample {
   metric: Record<string, string>;
   value: [number, string];
@@ -16,7 +17,9 @@ export interface Card {
 
 export type Judgement = Omit<Card, "title">;
 
-/** @param results of the state's queries */
+/**
+ * Returns the status cards for trading, the worker, the nodes and the backup lag, from the results of `state.queries`.
+ */
 export function judgeState(
   state: CurrentState,
   {
@@ -85,7 +88,7 @@ function judgeNodes(names: readonly string[], samples: readonly Sample[]): Judge
   };
 }
 
-/** @param limit seconds */
+/** Returns the status of the backup lag, which is critical above `limit` seconds. */
 function judgeBackupLag(limit: number, samples: readonly Sample[]): Judgement {
   const lag = Number(samples[0]?.value[1]);
   const detail = `Current RPO. Alert threshold: ${formatDuration(limit)}`;

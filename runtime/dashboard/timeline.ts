@@ -1,4 +1,7 @@
-/** The time window of a range query, and the events in its result. Times are Unix times in seconds. */
+/**
+ * Computes the time window of a Prometheus range query, and extracts events from its result. Times are Unix times in
+ * seconds.
+ */
 import type { Mark } from "../../constructs/metrics/screen";
 
 export interface TimeWindow {
@@ -7,6 +10,7 @@ export interface TimeWindow {
   step: number;
 }
 
+/** One series of a Prometheus range query's result. Each entry of `values` is `[Unix time, value]`. */
 export interface Series {
   metric: Record<string, string>;
   values: [number, string][];
@@ -27,14 +31,17 @@ interface WindowOptions {
 }
 
 export const SCRAPE_SECONDS = 15;
-/** An axis needs a length, even right after the first scrape. */
+/** Minimum length of a time window, so that the time axis is not empty right after the first scrape. */
 const SHORTEST_SECONDS = 60;
 
-/** @returns the last `range` seconds, without the time before `firstSample` */
+/**
+ * Returns a query window of about `points` steps that covers the last `range` seconds, excluding any time before
+ * `firstSample`.
+ */
 export function fitWindow({ now, range, points, firstSample = -Infinity }: WindowOptions): TimeWindow {
   const length = Math.max(SHORTEST_SECONDS, Math.min(range, now - firstSample));
   const step = Math.ceil(length / points / SCRAPE_SECONDS) * SCRAPE_SECONDS;
-  // Aligned to the step, so that a refresh samples the same instants.
+  // Align the window to the step, so that each refresh samples the same instants.
   const to = Math.floor(now / step) * step;
   return { from: to - Math.floor(length / step) * step, to, step };
 }
@@ -61,7 +68,7 @@ export function findEvents(
       if (last?.until !== undefined && at - last.until <= 2 * step) last.until = at;
       else found.push({ at, until: at, text });
     });
-    // A series that was there when the window began did not appear in it.
+    // A series that already existed at the start of the window does not count as having appeared.
     if (when === "appears") return found.filter(({ at }) => at > from + step).map(({ at }) => ({ at, text }));
     return found.map((event) => ({ ...event, ongoing: when === "lasts" && to - (event.until ?? 0) <= 2 * step }));
   });

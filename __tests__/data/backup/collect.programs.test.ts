@@ -1,4 +1,7 @@
-/** Copying the objects and taking the snapshots: the delivered program against doubles of MinIO, Nomad, Consul and Vault. */
+/**
+ * Tests the bundled `collect` task (object copies and cluster snapshots) against doubles of MinIO, Nomad, Consul and
+ * Vault.
+ */
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -254,7 +257,7 @@ describe("snapshots of the clusters", () => {
   });
 });
 
-/** A key's history: times go up, the newest is current. */
+/** Generates the versions and delete markers of one object key, newest first. */
 const history = fc
   .array(fc.record({ marker: fc.boolean(), gap: fc.integer({ min: 1, max: 100 }) }), { minLength: 1, maxLength: 8 })
   .map((steps) => {

@@ -1,4 +1,7 @@
-/** The physical backup with a real Postgres: roles, access, copy, verification, and a server on the copy. */
+/**
+ * Tests the physical backup against a real Postgres: roles, access rules, the copy, its verification, and starting a
+ * server from it.
+ */
 import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -137,7 +140,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     });
   });
 
-  /** A program of the image that is not what it should be; the others are real. */
+  /** Replaces one program with a Bash script, and returns the environment that puts the script first in PATH. */
   function instead(program: string, text: string): Readonly<Record<string, string>> {
     const bin = join(folder.root, "bin");
     mkdirSync(bin, { recursive: true });

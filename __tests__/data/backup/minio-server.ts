@@ -1,4 +1,4 @@
-/** A real MinIO on loopback, set up by the objectstore job's own script and policies. */
+/** Runs a real MinIO on loopback, configured by the objectstore job's script and policies. */
 import { execFile, spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -32,7 +32,7 @@ export class MinioServer {
   process: ChildProcess | undefined;
   private readonly folder = mkdtempSync(join(tmpdir(), "gvfx-minio-"));
 
-  /** @param queueLength events that MinIO holds for a listener before it drops them */
+  /** @param queueLength number of events that MinIO queues for a listener before it drops new ones */
   constructor(private readonly queueLength: number) {}
 
   async create(): Promise<void> {
@@ -75,7 +75,7 @@ export class MinioServer {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  /** A request with Convex's key that must succeed. */
+  /** Sends a request signed with Convex's access key. Throws unless it succeeds. */
   async write(method: string, path: string, init: RequestInit = {}): Promise<{ headers: Headers; text: string }> {
     const response = await this.convex.fetch(`${this.url}/${path}`, { method, ...init });
     const text = await response.text();

@@ -1,4 +1,7 @@
-/** The task `mirror` as the job starts it, with a real MinIO and the backup's own policy. Nomad is down throughout. */
+/**
+ * Tests the bundled `mirror` task against a real MinIO with the backup's access policy. Nomad is unreachable
+ * throughout.
+ */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createHash, randomBytes, randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -21,11 +24,11 @@ import { isInstalled, MINIO_KEYS, MinioServer } from "./minio-server";
 const { S3_STORAGE_FILES_BUCKET: FILES, S3_STORAGE_MODULES_BUCKET: MODULES } = CONVEX_BUCKETS;
 const sha256 = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");
 
-/** The network between the mirror and MinIO. It records requests, and can lose connections without a reset. */
+/** A TCP proxy between the mirror and MinIO. It records requests, and can stall connections without resetting them. */
 class Link {
   requests: string[] = [];
   connections = 0;
-  /** A connection goes silent once it has carried a request that matches. */
+  /** After a request matches this pattern, the proxy stops forwarding responses on that connection. */
   hangAfter: RegExp | undefined;
   private readonly sockets: Socket[] = [];
   private server: Server | undefined;
@@ -61,7 +64,7 @@ class Stage {
   readonly minio = new MinioServer(SHORTEST_QUEUE);
   readonly link = new Link();
   readonly root = mkdtempSync(join(tmpdir(), "gvfx-mirror-"));
-  /** SHA-256 by `bucket/key` of what the current stream must hold. */
+  /** SHA-256 of each object that the current stream must contain, by `bucket/key`. */
   written: Record<string, string> = {};
   output = "";
   folder = "";
@@ -131,7 +134,9 @@ class Stage {
     return existsSync(file) ? Date.parse(readFileSync(file, "utf8").trim()) : 0;
   }
 
-  /** The promise of `objects-until`: when it passes this moment, every write so far is in the folder, once. */
+  /**
+   * Waits until `objects-until` passes the current time, then expects every written object in the folder exactly once.
+   */
   async expectComplete(): Promise<void> {
     const now = Date.now();
     await eventually("objects-until", () => this.until() > now).catch(() => expect(this.output).toBe("advancing"));
@@ -188,7 +193,7 @@ for (const [name, runtime] of [
       expect([new Set(link.requests), link.connections]).toEqual([new Set([`PUT /${MARKER_BUCKET}/marker`]), 0]);
     });
 
-    // Failures take seconds each, so one runtime takes them: production's, where it is installed.
+    // The failure tests take seconds each, so they run on one runtime only: Bun, as in production, if it is installed.
     if (runtime !== (isInstalled(BUN) ? BUN : process.execPath)) return;
 
     test("its key writes nowhere but to the marker's bucket", async () => {
@@ -232,7 +237,7 @@ for (const [name, runtime] of [
       rmSync(old, { recursive: true });
       await eventually("the new stream", () => stage.until() > 0);
       const mirrored = readdirSync(join(stage.folder, STREAM_FILES.objects)).filter((file) => file.endsWith(".json"));
-      // Objects older than the listing's margin belong to the base backup alone.
+      // The new stream omits objects older than the listing margin, because its base backup holds them.
       const keys = mirrored.map((file) => JSON.parse(readFileSync(join(stage.folder, "objects", file), "utf8")));
       const kept = new Set(keys.map(({ bucket, key }) => `${bucket}/${key}`));
       expect([kept.has(`${FILES}/hung`), existsSync(old)]).toEqual([true, false]);

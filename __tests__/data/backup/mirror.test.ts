@@ -1,4 +1,4 @@
-/** When a batch of MinIO's events counts as complete, and from when on a stream's folder may lack objects. */
+/** Tests when a batch of MinIO events counts as complete, and from which time a stream's folder may lack objects. */
 import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,11 +6,11 @@ import { STREAM_FILES } from "../../../contracts/backup-stream";
 import { Batcher, LARGEST_BATCH, SHORTEST_QUEUE } from "../../../runtime/backup/mirror-events";
 import { MirrorFolder } from "../../../runtime/backup/mirror-folder";
 
-/** The data node's clock when the mirror's is at 0. */
+/** Time on the data node's clock when the mirror's monotonic clock reads 0. */
 const EPOCH = Date.parse("2026-01-01T00:00:00Z");
 const LATENCY_MS = 10;
 
-/** A double of MinIO's event, with the fields that the mirror reads. */
+/** Returns a MinIO event with only the fields that the mirror reads. */
 function event(bucket: string, at: number, eTag = "0") {
   const sequencer = (BigInt(EPOCH + at) * 1_000_000n + 999_999n).toString(16).toUpperCase();
   const object = { key: "key", size: 3, eTag, versionId: "v", sequencer };

@@ -1,4 +1,4 @@
-/** A real Postgres for a test, in a folder of its own, with the settings that the platform's job gives it. */
+/** Runs a real Postgres in a temporary folder, with the settings of the platform's Postgres job. */
 import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -8,7 +8,7 @@ import { HBA, ROLES } from "../../../constructs/jobs/postgres";
 
 const PROGRAMS = ["initdb", "postgres", "psql", "pg_basebackup", "pg_verifybackup", "pg_controldata"];
 
-/** Debian keeps the server's programs out of PATH, in a folder of each version. */
+/** PATH that includes the Postgres server programs, which Debian installs in a separate folder per version. */
 export const POSTGRES_PATH = ["18", "17", "16", "15"]
   .map((version) => `/usr/lib/postgresql/${version}/bin`)
   .join(":")
@@ -17,7 +17,7 @@ export const POSTGRES_PATH = ["18", "17", "16", "15"]
 const finds = (program: string) =>
   spawnSync("sh", ["-c", `command -v ${program}`], { env: { PATH: POSTGRES_PATH } }).status === 0;
 
-/** What keeps a test of Postgres from running here; undefined when nothing does. */
+/** Returns the reason why Postgres tests cannot run on this machine, or undefined if they can. */
 export function postgresMissing(): string | undefined {
   const missing = PROGRAMS.filter((program) => !finds(program));
   if (missing.length > 0) return `${missing.join(", ")} not found`;
@@ -45,7 +45,10 @@ export class PostgresServer {
     private readonly args: readonly string[],
   ) {}
 
-  /** Makes a cluster and starts it. @param args further arguments of the server */
+  /**
+   * Initializes a Postgres cluster and starts it.
+   * @param args additional command-line arguments for the server
+   */
   static async create(args: readonly string[] = []): Promise<PostgresServer> {
     const root = mkdtempSync(join(tmpdir(), "gvfx-postgres-"));
     const owner = process.getuid?.() === 0 ? { uid: number("-u"), gid: number("-g") } : {};
@@ -71,7 +74,7 @@ export class PostgresServer {
     return server;
   }
 
-  /** A second server on a folder that was restored, with the same settings. */
+  /** Starts a second server with the same settings on a restored data folder. */
   async on(folder: string): Promise<PostgresServer> {
     spawnSync("chown", ["-R", `${this.owner.uid ?? ""}`, folder]);
     chmodSync(folder, 0o700);
@@ -115,7 +118,7 @@ export class PostgresServer {
     throw new Error(said.join(""));
   }
 
-  /** As superuser, through the socket. */
+  /** Runs SQL as the superuser over the Unix socket, and returns the output. */
   sql(text: string, database = "postgres"): string {
     return this.must("psql", [
       "-h",
@@ -134,7 +137,7 @@ export class PostgresServer {
     ]);
   }
 
-  /** Roles and databases, by the script of the platform's job. */
+  /** Creates the roles and databases by running the Postgres job's script. */
   roles(passwords: Readonly<Record<"CONVEX_DB_PASSWORD" | "APP_DB_PASSWORD" | "BACKUP_DB_PASSWORD", string>>): void {
     this.must("bash", ["-c", ROLES], {
       PGHOST: "127.0.0.1",
@@ -157,7 +160,7 @@ export class PostgresServer {
     return stdout.trim();
   }
 
-  /** @param signal SIGQUIT leaves the data folder as a crash does */
+  /** Stops the server. SIGQUIT leaves the data folder in the same state as a crash. */
   async stop(signal: "SIGINT" | "SIGQUIT" = "SIGINT"): Promise<void> {
     const { child } = this;
     if (!child || child.exitCode !== null) return;

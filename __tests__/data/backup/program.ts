@@ -1,4 +1,4 @@
-/** The backup's program: its modules in this process, and as the one file that the job delivers in a process of its own. */
+/** Runs a step of the bundled backup program in a child process, and provides test settings and secrets for it. */
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ export const SECRETS = {
   VAULT_TOKEN: "vault-secret",
 } as const;
 
-/** Settings of a job whose services all are at one address. */
+/** Returns backup settings in which every service is at `url`. */
 export function settingsAt(url: string, changes: Partial<Settings> = {}): Settings {
   return {
     environment: "test",
@@ -61,7 +61,7 @@ export async function runStep(
   return new Promise((resolve) => child.once("close", (status) => resolve({ status, output })));
 }
 
-/** What the dump leaves, as its script writes it. */
+/** Writes the step file `dumped`, as the `database` task does after a successful Postgres dump. */
 export function dumped(folder: RunFolder, startedAt = "2026-01-01T12:00:00Z"): void {
   const facts = {
     version: "17.6",

@@ -1,4 +1,7 @@
-/** A double of gvfx-backup-stream: a stream's folder as contracts/backup-stream.ts defines it, and a process that advances its mark. */
+/**
+ * A double of gvfx-backup-stream: creates a stream's folder (contracts/backup-stream.ts), and runs a process that
+ * advances its recovery point.
+ */
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, utimesSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** The last step: what the status says, who is woken, and when. */
+/** Tests the bundled `report` task: the status that it writes, and the alerts and heartbeats that it sends. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
@@ -7,7 +7,7 @@ import { dumped, runStep, SECRETS, settingsAt } from "./program";
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
 
-// Each run is a process of its own, and a busy machine starts them slowly.
+// Each report runs in a new process, which starts slowly on a busy machine.
 jest.setTimeout(20_000);
 
 let services: ServicesDouble;
@@ -28,13 +28,13 @@ const RECOVERY_POINT = "2026-01-01T12:00:00Z";
 
 const REPOSITORY = "a1".repeat(32);
 
-/** A row of the task restic's table of snapshots. */
+/** Returns a base backup's row in the snapshot table that the `restic` task writes. */
 const baseRow = (run: string, started: string, from = "-") =>
   `ab 1 base ${run} ${from === "-" ? "-" : "s1"} ${from} - ${started} 7 -\n`;
 const streamRow = (run: string, until: string) => `cd 1 stream ${run} s1 - ${until} - - -\n`;
 const SUMMARY = '{"message_type":"summary","snapshot_id":"6a1f0c22","total_bytes_processed":12345}\n';
 
-/** A run that stored a base backup. */
+/** Writes the step files of a run that stored a base backup. */
 function stored(point = RECOVERY_POINT): void {
   const began = String(Math.floor(Date.now() / 1000));
   const steps = { node: "server-2", repository: REPOSITORY, began, point, stored: SUMMARY, "base-summary": SUMMARY };
@@ -68,7 +68,7 @@ describe("with a stream", () => {
   const table = [
     baseRow("b3", at(5), at(6)) + streamRow("b3", at(8)),
     baseRow("b2", at(3), at(4)) + streamRow("b2", at(6)),
-    // A gap follows this range.
+    // There is a gap between this recoverable range and the next newer one.
     baseRow("b1", at(0), at(1)) + streamRow("b1", at(2)),
   ].join("");
   beforeEach(async () => {
@@ -83,7 +83,7 @@ describe("with a stream", () => {
     folder.write("steps/stored", '{"snapshot_id":"77","total_bytes_processed":1}');
     folder.write("steps/stream", "s1\n");
     folder.write("steps/local", table);
-    // S3 lacks the base of its newest stream snapshot.
+    // S3 lacks the base backup of its newest stream snapshot.
     folder.write("steps/copied", streamRow("b3", at(8)) + baseRow("b2", at(3), at(4)) + streamRow("b2", at(6)));
     await report({ copies: true });
     const expected = { recoveryPoint: at(8), recoverableFrom: at(4), base: at(5), copied: at(6) };

@@ -1,4 +1,6 @@
-/** The task restic with a real restic. What the tasks database and collect leave for it is a double. */
+/**
+ * Runs the backup job's `restic` task with a real restic, and fakes the output of the `database` and `collect` tasks.
+ */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +21,7 @@ export interface Snapshot {
 export class ResticTask {
   readonly volume: string;
   readonly local: string;
-  /** A folder that stands for S3. */
+  /** Path of a local restic repository that substitutes for S3. */
   readonly remote: string;
   readonly s3: Readonly<Record<string, string>>;
   private runs = 1;
@@ -39,7 +41,7 @@ export class ResticTask {
     this.fill("one");
   }
 
-  /** The files of a base backup that starts in the given WAL segment. */
+  /** Writes the files of a fake base backup that starts in the given WAL segment. */
   fill(content: string | Buffer, segment = 2): void {
     for (const [path, text] of [
       ["postgres/PG_VERSION", "17\n"],
@@ -53,7 +55,9 @@ export class ResticTask {
       this.folder.write(path, text);
   }
 
-  /** Starts the task, or restarts it within the same run. */
+  /**
+   * Runs the `restic` task to completion. A second call without `nextRun()` simulates a restart within the same run.
+   */
   start(env: Readonly<Record<string, string>> = {}, { databaseAnswers = true } = {}) {
     this.folder.write("steps/cluster", "");
     if (databaseAnswers && !existsSync(join(this.folder.steps, "dumped"))) {

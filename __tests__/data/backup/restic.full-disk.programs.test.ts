@@ -1,4 +1,4 @@
-/** A backup volume with no free byte, on a small tmpfs. */
+/** Tests the `restic` task on a completely full backup volume, using a small tmpfs. */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdtempSync, rmdirSync, statfsSync, writeFileSync } from "node:fs";
@@ -34,7 +34,7 @@ describeUnless(resticMissing() ?? mountMissing(), "a full backup disk", () => {
       expect(statfsSync(task.volume).bavail).toBe(0);
 
       task.fill("small");
-      // The ballast alone does not free the reserve.
+      // Deleting the 20 MiB ballast file is not enough to free the 24 MiB reserve, so the task must also prune.
       expect(task.start({ KEEP_LAST: "1", RESERVE_MIB: "24" })).toMatchObject({ status: 0, stderr: "" });
       expect(task.snapshots(task.local).map(({ tags }) => tags[1])).toEqual(["run:run-3"]);
       expect(existsSync(join(task.volume, "ballast"))).toBe(true);

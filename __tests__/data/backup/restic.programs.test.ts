@@ -1,4 +1,7 @@
-/** The repository with a real restic: made, filled, kept within bounds, checked, copied; a folder stands for S3. */
+/**
+ * Tests repository creation, backup, retention, checks and off-site copies with a real restic. A local folder
+ * substitutes for S3.
+ */
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -75,7 +78,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(store(s3()).status).toBe(0);
     nextRun();
     const before = join(folder.root, "key-before");
-    // Two rotations without a run in between, and the lock of a run that was killed.
+    // Simulate two key rotations with no run in between, and a stale lock from a killed run.
     writeFileSync(before, "a key that no run has seen\nthe key\n");
     const killed = spawn(
       "restic",
@@ -97,7 +100,7 @@ describeUnless(resticMissing(), "the repository", () => {
         spawnSync("restic", ["--no-cache", "-r", repository, "--password-file", former, "cat", "config"]).status,
       ).not.toBe(0);
     }
-    // The key before is stored until the next rotation, and means nothing any more.
+    // The previous key stays stored until the next rotation, but later runs must ignore it.
     nextRun();
     expect(store({ ...s3(), KEY_BEFORE_FILE: before })).toMatchObject({
       status: 0,
@@ -109,7 +112,7 @@ describeUnless(resticMissing(), "the repository", () => {
     const bin = join(folder.root, "bin");
     const real = spawnSync("sh", ["-c", "command -v restic"], { encoding: "utf8" }).stdout.trim();
     mkdirSync(bin);
-    // The real restic, after which the file changes as it does when Nomad renders a rotated key.
+    // Wrap restic so that the key file changes after `restic backup`, as when Nomad renders a rotated key.
     const wrapper = `#!/bin/sh\n"${real}" "$@" || exit\n[ "$2" != backup ] || echo rotated >"${folder.root}/key"\n`;
     writeFileSync(join(bin, "restic"), wrapper, { mode: 0o755 });
     expect(store({ PATH: `${bin}:${process.env.PATH}` }).status).toBe(0);
@@ -143,13 +146,15 @@ describeUnless(resticMissing(), "the repository", () => {
     },
   );
 
-  /** The next check reads this seventh. */
+  /** Makes the next repository check read the given part (1 to 7) of the data. */
   const checkNext = (part: number) => writeFileSync(join(folder.root, "volume/checked"), `0 ${part}\n`);
   const onVolume = (name: string) =>
     existsSync(join(folder.root, "volume", name))
       ? readFileSync(join(folder.root, "volume", name), "utf8").trim()
       : undefined;
-  /** The largest pack holds what was stored; the others say where it is. */
+  /**
+   * Returns the path of the repository's largest pack file, which holds the backed-up data. The others hold metadata.
+   */
   function largestPack(): string {
     const packs = readdirSync(join(local(), "data"), { recursive: true, withFileTypes: true }).filter((entry) =>
       entry.isFile(),
@@ -168,7 +173,7 @@ describeUnless(resticMissing(), "the repository", () => {
     broken[1000] ^= 1;
     const put = (bytes: Buffer) => (rmSync(file), writeFileSync(file, bytes));
     put(broken);
-    // restic assigns a pack to a part by the first byte of its id.
+    // `restic check` assigns a pack file to one of the seven parts by the first byte of the pack's id.
     const part = String((parseInt(basename(file).slice(0, 2), 16) % 7) + 1);
     nextRun();
     checkNext(Number(part));
@@ -189,7 +194,7 @@ describeUnless(resticMissing(), "the repository", () => {
       ]);
     }
     expect([snapshots(local()).length, snapshots(copyAt()).length]).toEqual(before.map((count) => count + 2));
-    // A check that cannot be done is no sound one.
+    // A check that times out must not count as passed.
     nextRun();
     expect(store({ ...hanging("check"), KEEP_LAST: "1", RUN_SECONDS: "0" }).status).toBe(0);
     expect([onVolume("damaged"), folder.step("check-failed")]).toEqual([
@@ -208,7 +213,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(snapshots(local())).toHaveLength(1);
   }, 120_000);
 
-  /** restic, but this command of it ends as if its time were over. */
+  /** Returns an environment in which the given restic subcommand hangs until it times out. */
   function hanging(command: string): Readonly<Record<string, string>> {
     const bin = join(folder.root, "bin");
     mkdirSync(bin, { recursive: true });
@@ -217,7 +222,7 @@ describeUnless(resticMissing(), "the repository", () => {
       `#!/bin/sh\nif [ "$2" = ${command} ]; then exec sleep 300; fi\nPATH=${process.env.PATH} exec restic "$@"\n`,
       { mode: 0o755 },
     );
-    // Ends a hanging command after a second, not at its own limit.
+    // Replace `timeout` with a script that logs the requested limit, but interrupts the hanging command after a second.
     writeFileSync(
       join(bin, "timeout"),
       `#!/bin/sh\n[ "$1" = -s ] || exec /usr/bin/timeout "$@"\necho "$6 $3" >>"${join(folder.data, "timeouts")}"\nshift 3\nPATH=${bin}:${process.env.PATH}\n[ "$3" = ${command} ] && exec /usr/bin/timeout -s INT 1 "$@"\nexec "$@"\n`,
@@ -245,7 +250,7 @@ describeUnless(resticMissing(), "the repository", () => {
     fill("two");
     const bin = join(folder.root, "bin");
     mkdirSync(bin);
-    // The first time, the repository is locked, as by a container that is gone.
+    // Make the first `restic backup` fail on a stale lock, as left by a container that no longer exists.
     writeFileSync(
       join(bin, "restic"),
       `#!/bin/sh\nif [ "$2" = backup ] && mkdir "${bin}/once" 2>/dev/null; then echo "unable to create lock in backend: repository is already locked exclusively by PID 7 on 3f2a by root (UID 0, GID 0)" >&2; exit 1; fi\nPATH=${process.env.PATH} exec restic "$@"\n`,

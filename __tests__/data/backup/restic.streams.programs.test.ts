@@ -1,4 +1,7 @@
-/** Base backups and stream snapshots with a real restic: what a run decides, links, trims and copies. */
+/**
+ * Tests with a real restic how a run chooses between a base backup and a stream snapshot, links the two, trims the
+ * stream and copies to S3.
+ */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describeUnless } from "../../systems/terraform/terraform";
@@ -32,7 +35,10 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     expect(["stream-warning", "copy-failed", "check-failed"].map((step) => folder.step(step) ?? "").join("")).toBe("");
     return /backup=(\w+)/.exec(folder.step("plan")!)?.[1];
   }
-  /** restic, unless its arguments match the pattern of a shell's `case`. */
+  /**
+   * Returns an environment with a restic wrapper that first runs `action` if the arguments match the shell `case`
+   * pattern.
+   */
   function intercept(pattern: string, action: string): Readonly<Record<string, string>> {
     const bin = join(folder.root, "bin");
     mkdirSync(bin, { recursive: true });
@@ -54,7 +60,7 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     receiver.mirror("3-new");
     receiver.write("objects/4-incomplete", "no .json yet");
     expect(run()).toBe("stream");
-    // Two segments, an object and its description, and the cluster snapshot.
+    // The five unmodified files are two WAL segments, an object, its metadata file and the cluster snapshot.
     expect(JSON.parse(folder.step("stored")!)).toMatchObject({ files_new: 2, files_unmodified: 5 });
     const [first, stream, ...rest] = task.snapshots(task.local);
     expect([name(first), name(stream), rest]).toEqual(["run-1", "stream of run-1", []]);
@@ -85,7 +91,7 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     task.nextRun();
     task.fill("two", 3);
     writeFileSync(join(task.volume, "base-due"), "");
-    // The run's copy of the key is named after the script's process.
+    // Get the script's PID from the name of its temporary key file, `key.<pid>`.
     const kill = `[ ! -e ${folder.steps}/base-summary ] || { kill -KILL $(ls ${folder.root} | sed -n 's/^key\\.//p'); exit 1; }`;
     expect(task.start(intercept("*gvfx-stream,*", kill)).status).toBeNull();
     expect([base(), files("wal")[0], folder.step("stored")]).toEqual(["run-1", segmentName(2), undefined]);
@@ -118,7 +124,7 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     expect([folder.step("stream-warning"), base()]).toEqual([expect.stringContaining("cannot be stored"), "run-1"]);
     expect(folder.step("plan")).toBe("backup=base\nreserveMib=2\nstream=\n");
 
-    // Postgres does not answer, so Nomad stops the task while it waits for the base backup.
+    // Postgres does not respond, so Nomad stops the task while it waits for the base backup.
     task.nextRun();
     const bin = join(folder.root, "stopping");
     mkdirSync(bin);

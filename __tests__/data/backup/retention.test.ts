@@ -1,10 +1,13 @@
-/** Which snapshots are kept: the job's awk programs on listings in the form of `restic snapshots --json`. */
+/**
+ * Tests snapshot retention by running the backup job's awk programs on listings in the format of `restic snapshots
+ * --json`.
+ */
 import { execFileSync } from "node:child_process";
 import { RETENTION_PROGRAM, TABLE_PROGRAM } from "../../../constructs/jobs/backup-retention";
 
 const HOUR = 3_600;
 const DAY = 24 * HOUR;
-/** A Monday. */
+/** Start of the test timeline, a Monday, as a Unix time in seconds. */
 const START = Date.parse("2026-01-05T00:00:00Z") / 1000;
 const iso = (seconds: number): string => new Date((START + seconds) * 1000).toISOString();
 
@@ -24,7 +27,7 @@ const stream = (of: string, at: number, name = `${of}+`): Listed => ({
   time: iso(at),
   tags: ["gvfx-stream", "stream:s", `base:${of}`, `until:${iso(at - 1)}`],
 });
-/** A base a day, each with a stream snapshot that reaches the next. */
+/** Returns one base backup per day, each with a stream snapshot that extends past the next day's base backup. */
 const days = (count: number, from = 0): Listed[] =>
   Array.from({ length: count }, (_, n) => from + n).flatMap((n) => [
     base(`d${n}`, n * DAY + HOUR),

@@ -1,4 +1,6 @@
-/** What the backup may do, and what others may not do to what it needs. */
+/**
+ * Tests the backup's permissions in MinIO, Nomad and Vault, and that other jobs cannot delete the data that it needs.
+ */
 import { spawnSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,7 +23,10 @@ interface Statement {
   readonly Resource: readonly string[];
 }
 
-/** As MinIO decides: a denial wins. The right to delete an object includes its versions, unless that is denied. */
+/**
+ * Evaluates a policy as MinIO does: Deny overrides Allow, and `s3:DeleteObject` implies `s3:DeleteObjectVersion` unless
+ * the latter is denied.
+ */
 function may(policy: { readonly Statement: readonly Statement[] }, action: string, resource: string): boolean {
   const matches = ({ Action, Resource }: Statement, wanted: string) =>
     Action.some((a) => a === wanted || a === "s3:*") &&

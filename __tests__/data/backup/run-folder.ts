@@ -1,4 +1,4 @@
-/** A run's shared folder, and the job's scripts run in it as Nomad would run them. */
+/** A temporary allocation folder for one backup run, in which tests run the job's scripts as Nomad would. */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ export class RunFolder {
     mkdirSync(this.data, { recursive: true });
   }
 
-  /** A script of the job, with the environment of its task. */
+  /** Runs one of the backup job's scripts with the environment variables of its task. */
   script(shell: "bash" | "sh", text: string, env: Readonly<Record<string, string>>) {
     const { status, stdout, stderr } = spawnSync(shell, ["-c", text], {
       env: {
@@ -29,7 +29,7 @@ export class RunFolder {
     return { status, stdout, stderr };
   }
 
-  /** What a step left. */
+  /** Returns the content of a step file, or undefined if no task has written it. */
   step(name: string): string | undefined {
     const file = join(this.steps, name);
     return existsSync(file) ? readFileSync(file, "utf8") : undefined;

@@ -1,4 +1,4 @@
-/** The second copy with a real restic and a real S3 server, MinIO, which the backup's key and address reach as any other. */
+/** Tests the off-site copy with a real restic, and MinIO as the S3 server. */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { createServer, type AddressInfo } from "node:net";
@@ -25,7 +25,10 @@ function missing(): string | undefined {
   return succeeds("docker", "image", "inspect", IMAGE) ? undefined : `no image ${IMAGE} here`;
 }
 
-/** restic 0.14 creates a missing bucket; production's 0.18 only reports it. */
+/**
+ * Returns a reason to skip if restic is older than production's 0.18, which only reports a missing bucket. restic 0.14
+ * creates the bucket.
+ */
 function olderRestic(): string | undefined {
   const { stdout } = spawnSync("restic", ["version"], { encoding: "utf8" });
   return /^restic 0\.(\d|1[0-7])\./.test(stdout) ? "restic is older than 0.18" : undefined;
@@ -84,7 +87,7 @@ describeUnless(missing(), "the second copy in S3", () => {
     folder?.remove();
   });
 
-  /** A run of the job's task, with what it copies. */
+  /** Runs the `restic` task on a backup with the given content, with the S3 copy enabled. */
   function store(content: string, env: Readonly<Record<string, string>> = {}) {
     task.fill(content);
     return task.start({
@@ -126,7 +129,7 @@ describeUnless(missing(), "the second copy in S3", () => {
   test("planted: with a key that S3 refuses the run counts, and says that there is no second copy", () => {
     const began = Date.now();
     const { status } = store("three", { BACKUP_S3_SECRET_KEY: "not-the-secret", STEP_SECONDS: "3600" });
-    // Seconds on an idle machine. restic alone would retry for 15 minutes.
+    // The task fails within seconds on an idle machine. By itself, restic would retry for 15 minutes.
     expect(Date.now() - began).toBeLessThan(90_000);
     expect([status, folder.step("copied"), folder.step("copy-failed")]).toEqual([
       0,

@@ -1,4 +1,7 @@
-/** Doubles of what the backup's program asks, on one address: MinIO's versions, snapshots of three clusters, a Nomad variable, alerts. */
+/**
+ * One HTTP server that doubles for all services of the backup program: MinIO, the snapshot endpoints of Nomad, Consul
+ * and Vault, a Nomad variable, and the alert destination.
+ */
 import { createHash } from "node:crypto";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { gzipSync } from "node:zlib";
@@ -17,20 +20,20 @@ const archive = gzipSync("a snapshot");
 export class ServicesDouble {
   private server: Server | undefined;
   url = "";
-  /** By bucket, oldest first; a version without a body is a delete marker. */
+  /** Object versions by bucket, oldest first. A version without a body is a delete marker. */
   readonly buckets = new Map<string, StoredVersion[]>();
-  /** Versions in a page of the list. */
+  /** Number of versions per listing page. */
   page = 3;
   unversioned = new Set<string>();
-  /** Answers of 503 that GET of an object gives first, by key. */
+  /** Number of 503 responses to send before an object's download succeeds, by key. */
   readonly failing = new Map<string, number>();
-  /** Bytes that are cut off an object's end, by key. */
+  /** Number of bytes to truncate from an object's download, by key. */
   readonly cut = new Map<string, number>();
   snapshot = { nomad: archive, consul: archive, vault: archive, status: 200, digest: true };
   variable: { Items: Record<string, string>; ModifyIndex: number } | undefined;
-  /** How many times another client writes the variable first. */
+  /** Number of upcoming writes to the Nomad variable that fail with a check-and-set conflict. */
   conflicts = 0;
-  /** Alerts that are not taken, from now on. */
+  /** Number of upcoming alerts to reject with status 503. */
   refusedAlerts = 0;
   readonly alerts: Record<string, string>[] = [];
   readonly heartbeats: (string | undefined)[] = [];
@@ -144,7 +147,10 @@ export class ServicesDouble {
     );
   }
 
-  /** As MinIO does: by key, newest first, versions and markers between each other, keys in URL encoding. */
+  /**
+   * Returns a listing page in MinIO's format: sorted by key and then newest first, with versions and delete markers
+   * interleaved, and keys URL-encoded.
+   */
   private list(stored: readonly StoredVersion[], query: URLSearchParams): string {
     const entries = [...stored].reverse().sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
     const latest = (entry: StoredVersion) => entries.find(({ key }) => key === entry.key) === entry;

@@ -1,4 +1,7 @@
-/** What the stream's supervisor publishes, pages and starts, against a double of Nomad and of the alert destination. */
+/**
+ * Tests the stream supervisor's status updates, alerts and forced base backups against doubles of Nomad and the alert
+ * destination.
+ */
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
@@ -28,7 +31,7 @@ let world: {
   jobs: ReturnType<typeof job>[];
   published: StreamStatus[];
   alerts: string[];
-  /** When runs were forced. */
+  /** Simulated times, in seconds, at which the supervisor forced a backup run. */
   forced: number[];
 };
 
@@ -59,7 +62,7 @@ function restart(): void {
   );
 }
 
-/** Calls `tick` every `step` seconds up to `end`. */
+/** Advances the simulated clock to `end` in increments of `step` seconds, and calls `tick` after each increment. */
 async function until(end: number, step: number, tick: () => Promise<void>): Promise<void> {
   for (; seconds + step <= end; await tick()) seconds += step;
 }

@@ -1,4 +1,7 @@
-/** The WAL receiver with a real Postgres. The tests share one server and one volume, and each leaves a healthy stream. */
+/**
+ * Tests the WAL receiver against a real Postgres. The tests share one server and one volume, so each must leave a
+ * healthy stream.
+ */
 import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,7 +35,8 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     await server?.destroy();
   });
 
-  // A message, because a row may be hidden in a compressed page image.
+  // Write a logical decoding message to the WAL. A row's text might not be searchable, because page images are
+  // compressed.
   const write = (note: string, on = server) => on.sql(`SELECT pg_logical_emit_message(true, 'test', '${note}')`);
   const nextSegment = (on = server) => on.sql("INSERT INTO orders VALUES ('x'); SELECT pg_switch_wal()");
   const slots = () => server.sql("SELECT slot_name FROM pg_replication_slots ORDER BY 1").split("\n");
@@ -50,7 +54,9 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     await receiver.until("no problem", () => receiver.read("problem") === undefined);
   }
 
-  /** @returns why the previous stream ended, and whether that pages */
+  /**
+   * Runs `disturb` and waits for a new stream. Returns why the previous stream ended, and whether that causes an alert.
+   */
   async function expectNewStream(disturb: () => Promise<void>): Promise<{ reason?: string; pages: boolean }> {
     const [stream, broken] = [receiver.current, receiver.read("broken")];
     await disturb();
@@ -110,7 +116,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       receiver.hangConnections();
       const began = Date.now();
       await server.stop();
-      // Postgres' own wal_sender_timeout is a minute.
+      // Postgres' default wal_sender_timeout would delay the shutdown by a minute.
       expect(Date.now() - began).toBeLessThan(20_000);
       await server.start();
     }, "after-hang"));
@@ -127,7 +133,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
 
   test("frozen, it blocks neither writes nor checkpoints and pg_wal stays bounded; then the chain is broken", async () => {
     const ended = await expectNewStream(async () => {
-      // These calls are synchronous, so the proxy accepts no new connection either.
+      // The following calls block the event loop, so the proxy accepts no new connections either.
       receiver.hangConnections();
       for (let segments = 0; segments < 12; segments++) nextSegment();
       server.sql("SET statement_timeout = '30s'; CHECKPOINT");
@@ -164,7 +170,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
   test("a replaced volume leaves no slot that retains WAL, and the roles task drops its label", async () => {
     await receiver.stop();
     rmSync(receiver.streams, { recursive: true });
-    // Ids have a resolution of one second.
+    // Wait so that the new stream gets a different id: ids are timestamps with a resolution of one second.
     await pause(1_000);
     await receiver.start();
     await receiver.nextMark();
@@ -191,7 +197,8 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       const previous = receiver.current;
       const { reason, pages } = await expectNewStream(async () => {
         await receiver.stop();
-        // Ahead of the previous history, so that the position gives nothing away.
+        // Advance the other server past the previous stream's LSN, so that the receiver cannot detect the switch from
+        // the LSN alone.
         const target = receiver.mark()!.lsn;
         while (other.sql(`SELECT pg_current_wal_flush_lsn() > '${target}'`) !== "t") nextSegment(other);
         write(note, other);

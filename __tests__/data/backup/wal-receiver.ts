@@ -1,4 +1,7 @@
-/** runtime/wal-receiver.sh with its job's environment, on a temporary folder and behind a TCP proxy that a test can cut. */
+/**
+ * Runs runtime/wal-receiver.sh with its job's environment variables in a temporary folder. It reaches Postgres through
+ * a TCP proxy that tests can stall.
+ */
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -32,10 +35,10 @@ export class WalReceiver {
     }
   });
 
-  /** @param port of the Postgres that new connections reach */
+  /** @param port the Postgres port to which the proxy forwards new connections */
   constructor(public port: number) {
     writeFileSync(join(this.root, "script"), TASK.templates!.at(-1)!.data);
-    // A double of df, in its POSIX format.
+    // Install a fake `df` that prints the configured free space in POSIX format.
     mkdirSync(join(this.root, "bin"));
     writeFileSync(join(this.root, "bin/df"), `#!/bin/sh\nexec cat '${this.root}/df'\n`, { mode: 0o755 });
     this.setFreeSpace(100_000);
@@ -71,7 +74,7 @@ export class WalReceiver {
     rmSync(this.root, { recursive: true, force: true });
   }
 
-  /** Open connections fall silent without being closed, as when a node loses power. */
+  /** Stalls all open connections without closing them, as when a node loses power. */
   hangConnections(): void {
     for (const socket of this.sockets) socket.unpipe().pause();
   }
@@ -95,12 +98,12 @@ export class WalReceiver {
     return text === undefined ? undefined : streamMarkSchema.parse(JSON.parse(text));
   }
 
-  /** Acts as the mirror. */
+  /** Writes `time` to the current stream's `objects-until`, as the object mirror would. */
   announceObjects(time: string): void {
     if (this.current !== "none") replace(join(this.streams, this.current, STREAM_FILES.objectsUntil), `${time}\n`);
   }
 
-  /** Waits until the present is a recovery point. */
+  /** Waits until the stream's recovery point reaches the time of this call. */
   async nextMark(): Promise<StreamMark> {
     const time = new Date().toISOString();
     await this.until("a mark", () => {
