@@ -10,7 +10,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { persist-credentials: false }
+        # A test runs the lease programs of earlier releases.
+        with: { persist-credentials: false, fetch-depth: 0 }
       - uses: ./.github/actions/set-up
       - uses: ./.github/actions/test-programs
       # Run as root, because the containment tests create PID namespaces.

@@ -15,7 +15,8 @@ jobs:
         set: [programs, platform, existing, faults, trading-halt, recovery, data, data-loss, app-nodes-lost, total-loss, cutover, rollout, rotation, runbooks, app-functions, app-images]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { persist-credentials: false }
+        # A test runs the lease programs of earlier releases.
+        with: { persist-credentials: false, fetch-depth: 0 }
       - uses: ./.github/actions/set-up
       - uses: ./.github/actions/test-programs
       - if: matrix.set == 'programs'

@@ -102,8 +102,8 @@ export class Supervisor {
     const stream = currentStream(streamsFolder);
     const receiverProblem = readValue(streamsFolder, "problem");
     if (!stream) return { ...common, problem: receiverProblem ?? "no stream has begun: see the log of the task wal" };
-    const time = parsed(readValue(stream.folder, "mark.json") ?? "")?.time;
-    const until = Number.isNaN(Date.parse(time)) ? undefined : time;
+    const time = parsed<{ time?: string }>(readValue(stream.folder, "mark.json") ?? "")?.time;
+    const until = Number.isNaN(Date.parse(time ?? "")) ? undefined : time;
     const ended = readValue(stream.folder, "ended");
     const stalled = (at: string | undefined) => !(now - Date.parse(at ?? "") <= STALLED_MS);
     let problem =
@@ -215,7 +215,7 @@ export class Supervisor {
   }
 
   #readAlerted(): SentAlerts {
-    return (this.#alerted ??= parsed(readValue(this.settings.streamsFolder, ALERTED_FILE) ?? "") ?? {});
+    return (this.#alerted ??= parsed<SentAlerts>(readValue(this.settings.streamsFolder, ALERTED_FILE) ?? "") ?? {});
   }
 
   /** Records a sent alert in memory first and then on disk, so that a full disk does not cause repeated alerts. */

@@ -79,7 +79,7 @@ export function call(
 }
 
 /** Parses JSON without validating it against `T`. Returns undefined if the text is not JSON. */
-export function parsed<T = ReturnType<typeof JSON.parse>>(text: string): T | undefined {
+export function parsed<T = unknown>(text: string): T | undefined {
   try {
     return JSON.parse(text);
   } catch {

@@ -2,7 +2,7 @@
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import { NomadVariables } from "../../../scripts/systems/nomad/variables";
 import { guardianEntries } from "../../../scripts/migration/cutover/world/guardian-entries";
-import { program } from "../../guardian/program";
+import { Ledger } from "../../../runtime/guardian/ledger";
 import { NomadDouble } from "./nomad-double";
 
 const nomad = new NomadDouble();
@@ -14,7 +14,7 @@ afterAll(() => nomad.stop());
 
 test("reads the entries since a given time, plus the newest one before it, and skips invalid entries", async () => {
   let now = Date.UTC(2026, 0, 1, 12);
-  const written = new program.Ledger(
+  const written = new Ledger(
     { folder: GUARDIAN_LEDGER, namespace: "gvfx", writer: "8a3f" },
     { address, token: "" },
     { now: () => now, log: () => undefined },
