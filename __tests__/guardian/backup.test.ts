@@ -26,7 +26,7 @@ describe("the watch", () => {
 
   const watch = (settings = {}) =>
     new BackupWatch(
-      { ...SETTINGS, ...settings, namespace: "gvfx" },
+      { ...SETTINGS, ...settings, namespace: "staging" },
       { address: server.url, token: "nomad-token" },
       { now: () => now, log: (_level, message) => log.push(message) },
       (severity, summary, facts) => said.push({ severity, summary, facts }),
@@ -48,7 +48,7 @@ describe("the watch", () => {
       ["critical", "the newest backup is 102 min old, over the limit of 40 min"],
     ]);
     expect(said[0]).toMatchObject({
-      summary: expect.stringContaining("nomad job status -namespace gvfx gvfx-backup"),
+      summary: expect.stringContaining("nomad job status -namespace staging gvfx-backup"),
       facts: { snapshot: "6a1f" },
     });
     backup({ recoveryPoint: at(105), lastSuccess: at(106) });

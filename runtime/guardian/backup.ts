@@ -32,7 +32,7 @@ export interface Finding {
  */
 export function findings(
   status: Record<string, string> | undefined,
-  { lateAfterMs, copies }: BackupSettings,
+  { lateAfterMs, copies, namespace }: BackupSettings & { namespace: string },
   now: number,
   since: number,
 ): Finding[] {
@@ -66,7 +66,7 @@ export function findings(
       "backup",
       "backup",
       status?.recoveryPoint,
-      `${failure}See: nomad job status -namespace gvfx gvfx-backup, and docs/guides/backup.md`,
+      `${failure}See: nomad job status -namespace ${namespace} gvfx-backup, and docs/guides/backup.md`,
     ),
     ...(copies
       ? [
