@@ -153,7 +153,8 @@ export interface MigrationRights {
   /** Paths of the Nomad variables that hold the secrets needed by the migration. @default none */
   readonly secretVariables?: readonly string[];
   /**
-   * Allows listing jobs in all namespaces, to detect an app worker that the platform does not manage. @default false
+   * Allows listing jobs in all namespaces, to detect an app worker that the platform does not manage.
+   * @default false
    */
   readonly foreignJobs?: boolean;
 }

@@ -24,8 +24,8 @@ export interface NodeRolloutProps {
   /** Private SSH key for all nodes. @default the operator's SSH agent */
   readonly sshPrivateKey?: string;
   /**
-   * Machine IDs by node name. When an ID changes, the node's bundle is delivered again. @default none: a new machine is
-   * recognized by its host key
+   * Machine IDs by node name. When an ID changes, the node's bundle is delivered again.
+   * @default none: a new machine is recognized by its host key
    */
   readonly machineIds?: Readonly<Record<string, string>>;
   /** Resources that must exist before any bundle is delivered. @default none */

@@ -20,8 +20,8 @@ export interface ConsulAgentTokensProps {
   /** Nodes with a pre-existing Consul agent, which keeps its own tokens. @default none */
   readonly existingAgents?: readonly string[];
   /**
-   * Set in an adopted cluster, whose Nomad agents also run jobs outside the platform's `namespace`. @default not
-   * adopted
+   * Set in an adopted cluster, whose Nomad agents also run jobs outside the platform's `namespace`.
+   * @default not adopted
    */
   readonly adopted?: { readonly namespace: string };
 }

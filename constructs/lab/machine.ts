@@ -66,24 +66,25 @@ export interface LabMachineProps extends LabNetworkProps {
   /** Additional DNS names in the container network. @default none */
   readonly aliases?: string[];
   /**
-   * Ports to publish on the host's loopback. @default the machine's entries in `lab.published`; none on a tailnet,
-   * where the operator has a device
+   * Ports to publish on the host's loopback.
+   * @default the machine's entries in `lab.published`; none on a tailnet, where the operator has a device
    */
   readonly published?: readonly { readonly port: number; readonly on: number }[];
   /**
-   * Health check command, which exits with 0 once the machine is ready. The deploy waits for it. @default none: the
-   * deploy waits only for the container to start
+   * Health check command, which exits with 0 once the machine is ready. The deploy waits for it.
+   * @default none: the deploy waits only for the container to start
    */
   readonly healthy?: string;
   /**
-   * Another machine whose network namespace this one shares, and which publishes its ports. @default the machine has
-   * its own address
+   * Another machine whose network namespace this one shares, and which publishes its ports.
+   * @default the machine has its own address
    */
   readonly shares?: LabMachine;
   /** Additional `tailscale up` flags for joining the tailnet. @default none */
   readonly joinsWith?: string;
   /**
-   * Whether the machine runs tailscaled itself, as production machines do. @default false: a sidecar container runs it
+   * Whether the machine runs tailscaled itself, as production machines do.
+   * @default false: a sidecar container runs it
    */
   readonly joinsItself?: boolean;
   /** Overrides of the container's configuration, such as a node's capabilities and cgroups. @default none */

@@ -196,8 +196,8 @@ export function exitMachine(scope: Construct, network: LabNetworkProps): void {
 /**
  * Creates the operator's tailnet device. Connections to the published ports are forwarded through it, so the tailnet
  * policy applies to them as it does to an operator.
- * @param system creates the device as a full machine that can run commands. @default the device only forwards
- * connections
+ * @param system creates the device as a full machine that can run commands.
+ * @default the device only forwards connections
  */
 export function operatorMachine(
   scope: Construct,

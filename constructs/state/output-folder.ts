@@ -17,7 +17,8 @@ import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
  * Runs a synth and moves the result into the environment's output directory.
  * @param synthesize writes the stacks to the given directory
  * @param asked directory that cdktf will read. The default, `cdktf.out`, gets a manifest that points to the
- * environment's directory; any other gets the stacks themselves. @default none: cdktf is not the caller
+ * environment's directory; any other gets the stacks themselves.
+ * @default none: cdktf is not the caller
  * @returns the directory that contains the stacks
  * @throws the synth's error, after removing all stack files from the directory
  */

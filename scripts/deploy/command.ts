@@ -40,7 +40,8 @@ export interface DeployDependencies
   /** Checks the platform's health. The command registry injects it, because deploy/ may not import health/. */
   readonly checkHealth: CheckHealth;
   /**
-   * Prompts the operator. Set it to undefined to disable prompts. @default a terminal prompt if standard input is a TTY
+   * Prompts the operator. Set it to undefined to disable prompts.
+   * @default a terminal prompt if standard input is a TTY
    */
   readonly ask?: DeployStacksOptions["ask"];
   /** Creates the Terraform client. @default `new Terraform(env)` */

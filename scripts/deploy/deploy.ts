@@ -14,14 +14,14 @@ export interface DeployOptions {
   /** Receives the plan, as printed by `terraform show -json`, and returns whether to apply it. @default always apply */
   readonly confirm?: (plan: unknown) => Promise<boolean>;
   /**
-   * Holds a claim during the apply. @default no claim, because `lab up` creates Consul itself and applies stacks in
-   * parallel
+   * Holds a claim during the apply.
+   * @default no claim, because `lab up` creates Consul itself and applies stacks in parallel
    */
   readonly underClaim?: UnderClaim;
   readonly say: (line: string) => void;
   /**
-   * On abort, Terraform finishes its running operations and starts no new ones. @default only a terminal interrupt
-   * stops it
+   * On abort, Terraform finishes its running operations and starts no new ones.
+   * @default only a terminal interrupt stops it
    */
   readonly signal?: AbortSignal;
 }

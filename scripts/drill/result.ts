@@ -210,7 +210,8 @@ export interface DrillReport {
   /** Aborted runs that were restarted. Those not yet restarted are still in `runs`. @default none */
   readonly brokeOff?: readonly BrokenOff[];
   /**
-   * Identifies the `runs` that were made before the drill resumed with another commit or other settings. @default none
+   * Identifies the `runs` that were made before the drill resumed with another commit or other settings.
+   * @default none
    */
   readonly earlier?: readonly EarlierRuns[];
 }

@@ -21,7 +21,8 @@ export interface SingletonOptions {
   readonly repetitions: number;
   /**
    * Resumes the newest drill, with `its` original cases and repetitions, or with `these` options' (which may add
-   * repetitions). @default start a new drill
+   * repetitions).
+   * @default start a new drill
    */
   readonly goOn?: "its" | "these";
   /** Cases whose runs are repeated when a drill resumes. @default none */

@@ -13,7 +13,8 @@ const LOGS = ".gvfx/lab/logs";
 
 /**
  * Synthesizes the five stacks with the lock file's current image digests.
- * @param environment value for GVFX_ENV. @default the lab environment that this process loaded
+ * @param environment value for GVFX_ENV.
+ * @default the lab environment that this process loaded
  */
 export async function synthesizeLab(environment = selectorOf("lab")): Promise<void> {
   await run(process.execPath, ["scripts/synth.cjs"], {

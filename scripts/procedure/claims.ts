@@ -81,7 +81,8 @@ export class Claims {
   /**
    * Acquires a claim.
    * @param id identifies resumable work: a command with the same id takes over its claim
-   * @param locked whether the caller holds a lock that proves that no other process runs this work. @default true
+   * @param locked whether the caller holds a lock that proves that no other process runs this work.
+   * @default true
    * @throws UserError that names the conflicting claim, its holder, and how to resolve it
    */
   take(kind: ClaimKind, id: string = randomUUID(), locked = true): Promise<HeldClaim> {

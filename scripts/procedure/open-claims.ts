@@ -59,8 +59,8 @@ export interface ClaimContext extends Pick<CommandContext, "connection" | "logEr
   /** Continue without a claim if the claims cannot be read. Never overrides a claim that was read. @default false */
   readonly yes?: boolean;
   /**
-   * Prompts the operator for confirmation. Set it to undefined if no operator can respond. @default the terminal, if
-   * there is one
+   * Prompts the operator for confirmation. Set it to undefined if no operator can respond.
+   * @default the terminal, if there is one
    */
   readonly ask?: (question: string) => Promise<string>;
 }

@@ -301,7 +301,8 @@ export class HcpClient {
 
   /**
    * Sends a request to the HCP Terraform API.
-   * @param secret a value in the body to redact from error messages. @default none
+   * @param secret a value in the body to redact from error messages.
+   * @default none
    * @returns the response body; undefined for 204 and for an accepted 404
    */
   private async send(

@@ -10,7 +10,8 @@ export const LEGACY = "legacy";
 /**
  * Returns a machine's SSH target.
  * @param name an app node's name, or LEGACY
- * @param identityFile the SSH private key file. @default the operator's SSH configuration
+ * @param identityFile the SSH private key file.
+ * @default the operator's SSH configuration
  * @throws Error when there is no such machine, or its host key is unknown
  */
 export function findMachine({ name: of, nodes, legacy }: Environment, name: string, identityFile?: string): SshTarget {

@@ -31,7 +31,8 @@ export async function readGateway(store: HaltStore, gateway: Gateway): Promise<G
 
 /**
  * Reads, enables or clears a database's kill switch, and returns its state.
- * @param interruptedAfter age from which a pending order counts as interrupted instead of in flight. @default never
+ * @param interruptedAfter age from which a pending order counts as interrupted instead of in flight.
+ * @default never
  */
 export async function applyToKillSwitch(
   { name: database, clients }: AppDatabase,

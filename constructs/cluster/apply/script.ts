@@ -33,40 +33,40 @@ export type ApplyMode = "prepare" | "start" | "turn";
 /** Timeouts and intervals of the apply script. */
 export interface ApplyTimings {
   /**
-   * How long to wait for the other servers to become healthy before refusing a restart. @default 3 min: a server that
-   * has just joined becomes a voter after about 1 min (measured)
+   * How long to wait for the other servers to become healthy before refusing a restart.
+   * @default 3 min: a server that has just joined becomes a voter after about 1 min (measured)
    */
   readonly peerWait: Duration;
   /**
-   * How long to wait for the cluster to become healthy after a restart. @default 6 min: a replacement machine waits
-   * more than 2 min for gossip to release its predecessor's name (measured)
+   * How long to wait for the cluster to become healthy after a restart.
+   * @default 6 min: a replacement machine waits more than 2 min for gossip to release its predecessor's name (measured)
    */
   readonly settleWait: Duration;
   /**
-   * How long to wait for a started agent's first response. @default 90 s: the agent first runs its fingerprinters,
-   * including Docker's
+   * How long to wait for a started agent's first response.
+   * @default 90 s: the agent first runs its fingerprinters, including Docker's
    */
   readonly answerWait: Duration;
   /**
-   * How long the cluster must stay healthy after a restart. @default 10 s: autopilot's server_stabilization_time, after
-   * which a server becomes a voter again
+   * How long the cluster must stay healthy after a restart.
+   * @default 10 s: autopilot's server_stabilization_time, after which a server becomes a voter again
    */
   readonly stable: Duration;
   /**
-   * How long to wait for the Consul agent to find a leader, and for Nomad's health check in Consul to pass. @default 1
-   * min: six join attempts, or six check intervals
+   * How long to wait for the Consul agent to find a leader, and for Nomad's health check in Consul to pass.
+   * @default 1 min: six join attempts, or six check intervals
    */
   readonly consulWait: Duration;
   /** Interval between health checks. @default 2 s: each check makes three requests, a negligible load for a server */
   readonly poll: Duration;
   /**
-   * How long an adopted cluster has to become healthy before it is rolled back. @default 60 s: the former cluster then
-   * serves again within 90 s
+   * How long an adopted cluster has to become healthy before it is rolled back.
+   * @default 60 s: the former cluster then serves again within 90 s
    */
   readonly switchWait?: Duration;
   /**
-   * How long the other servers have to stop their former agents. @default 15 s: a former leader marks a client down
-   * after 20 s without a heartbeat
+   * How long the other servers have to stop their former agents.
+   * @default 15 s: a former leader marks a client down after 20 s without a heartbeat
    */
   readonly switchGrace?: Duration;
 }
@@ -97,7 +97,8 @@ export function applyHead(mode: ApplyMode): string {
 /**
  * Returns the node-specific part of the apply script: its variables, and the functions `others` and `volumes`.
  * @param nodes all nodes of the cluster
- * @param root prefix of every path on the node, for tests. @default ""
+ * @param root prefix of every path on the node, for tests.
+ * @default ""
  */
 export function applySettings(
   env: Environment,

@@ -62,7 +62,8 @@ function timeOf(value: unknown, table: string, field: string): number {
 /**
  * Creates a market data reader backed by Convex.
  * @param adminKey called only if a table is too large for the app's own functions. Without it, such a read fails
- * @param rowsPerPage @default 4,000, a quarter of Convex's read limit per function
+ * @param rowsPerPage
+ * @default 4,000, a quarter of Convex's read limit per function
  */
 export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<string>, rowsAtOnce = PAGE): MarketData {
   const openTimePage = async (pair: string, interval: string, start?: string): Promise<number[]> =>

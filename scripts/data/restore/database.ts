@@ -65,7 +65,8 @@ export const REFUSED = "refused ";
  * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
  * cleanly. If Postgres rejects the files, the script prints a REFUSED_PREFIX line and still exits with 0.
  * @param volume folder of the restored volume. Recovery modifies its pgdata
- * @param end recovery target, which Postgres must reach in order to start. @default the end of the base backup's WAL
+ * @param end recovery target, which Postgres must reach in order to start.
+ * @default the end of the base backup's WAL
  */
 export function proveDatabaseScript(image: string, volume: string, convexDatabase: string, end?: ReplayEnd): string {
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];

@@ -82,7 +82,8 @@ container=`,
  * The WAL receiver keeps writing meanwhile, so the order matters. The mark (the stream's latest position) is copied
  * first, so the WAL copied afterwards reaches it. The open segment is listed before the complete ones, so a rename
  * cannot hide it. `base` is checked before and after, because gvfx-backup changes it before trimming the folder.
- * @param into folder on the same node in which to extract the archive. @default write it to standard output
+ * @param into folder on the same node in which to extract the archive.
+ * @default write it to standard output
  */
 export function liveStreamScript(volumesRoot: string, { stream, base, to }: Replay, into?: string): string {
   const { identity, mark, wal, objects } = STREAM_FILES;

@@ -46,7 +46,8 @@ export function inspectNodes(
  * Returns the state of the data-plane and app jobs in Nomad, or the reason why it is unknown. Retries during a leader
  * election: just after a node is lost, the servers still forward requests to the lost leader.
  * @param signal aborts the retries with an AbortError
- * @param every delay between attempts. @default 2 s
+ * @param every delay between attempts.
+ * @default 2 s
  */
 export async function inspectJobs(
   access: Pick<RestoreAccess, "jobs">,

@@ -34,7 +34,8 @@ function findSpan(spans: readonly Span[], time: Date): Span | undefined {
 
 /**
  * Returns the newest recovery point, if any.
- * @param at ignore points after this time. @default no limit
+ * @param at ignore points after this time.
+ * @default no limit
  */
 export function newestPoint(catalog: Catalog, at?: Date): RestorePoint | undefined {
   const spans = listSpans(catalog);

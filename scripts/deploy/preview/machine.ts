@@ -48,7 +48,8 @@ export type RunProgram = (program: string, args: readonly string[]) => Promise<P
 /**
  * Checks the local prerequisites, and chooses the next command to suggest.
  * @param variables environment variables; credentials are checked only for presence
- * @param run runs a program. @default starts a real process
+ * @param run runs a program.
+ * @default starts a real process
  */
 export async function machineReport(
   env: Environment,

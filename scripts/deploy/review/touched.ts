@@ -16,7 +16,8 @@ const manifestSchema = z.object({ stacks: z.record(z.string(), z.object({ synthe
  * Returns the ids of the stacks whose synthesized output differs, in dependency order.
  * @param before the output folder of `cdktf synth` before the change
  * @param after the output folder after the change
- * @param others the state backends of other environments. @default none
+ * @param others the state backends of other environments.
+ * @default none
  * @throws Error if a folder lacks a stack, or contains another environment's stacks
  */
 export function touchedStacks(before: string, after: string, others: readonly Backend[] = []): string[] {

@@ -52,7 +52,8 @@ const summarySchema = z.array(z.looseObject({ pair: z.string() }));
 /**
  * Creates a client for the app's ingestion endpoint.
  * @param token the app's API_TOKEN; an app without one accepts every request
- * @param side the side that a gateway at `address` should route to. @default the side that has the traffic
+ * @param side the side that a gateway at `address` should route to.
+ * @default the side that has the traffic
  */
 export function appApi(address: string, token: string | undefined, side?: Side): AppApi {
   return {

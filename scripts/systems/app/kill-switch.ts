@@ -65,7 +65,8 @@ const readingSchema = z.object({
 
 /**
  * Creates a kill switch client that uses the app's API.
- * @param side the side that must respond, if `address` is a gateway. @default any
+ * @param side the side that must respond, if `address` is a gateway.
+ * @default any
  */
 export function apiKillSwitch(
   address: string,

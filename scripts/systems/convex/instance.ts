@@ -89,8 +89,10 @@ export class ConvexInstance extends ConvexApi {
 
   /**
    * Yields a table's documents in order of creation time, fetching them page by page.
-   * @param order @default "asc"
-   * @param pageRows page size; lower it to read only the first few. @default 1000
+   * @param order
+   * @default "asc"
+   * @param pageRows page size; lower it to read only the first few.
+   * @default 1000
    */
   async *documents(table: string, order: "asc" | "desc" = "asc", pageRows = PAGE_ROWS): AsyncGenerator<Fields> {
     let cursor: string | null = null;

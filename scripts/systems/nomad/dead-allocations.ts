@@ -51,8 +51,8 @@ export function stopCommand(namespace: string, allocation: string): string {
 /**
  * Returns a system job's dead allocations; empty if the job is of another type, stopped or not deployed. Skips down and
  * ineligible nodes, which get their allocation when they return.
- * @param appNodes names of the nodes that run the platform's jobs; an adopted cluster has other clients too. @default
- * all
+ * @param appNodes names of the nodes that run the platform's jobs; an adopted cluster has other clients too.
+ * @default all
  * @throws UnexpectedResponse when a request fails, for example because the token lacks read access
  */
 export async function findDeadAllocations(

@@ -62,7 +62,8 @@ const MAX_EVENTS = 6;
 
 /**
  * Returns the job's latest deployment if it failed; otherwise undefined.
- * @param since ignore deployments that began before this time, in epoch milliseconds. @default no limit
+ * @param since ignore deployments that began before this time, in epoch milliseconds.
+ * @default no limit
  */
 export async function findFailedDeployment(
   nomad: NomadApi,

@@ -72,7 +72,8 @@ export function findLeftoverStateFiles(env: Environment, folder?: string): strin
 
 /**
  * Refuses to use HCP Terraform while local state files have not been moved to it.
- * @param stack the only stack to check. @default all
+ * @param stack the only stack to check.
+ * @default all
  * @throws Error that names the command for moving the states
  */
 export function requireExistingState(env: Environment, stack?: string): void {

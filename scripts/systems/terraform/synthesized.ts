@@ -21,8 +21,8 @@ const recordSchema = z.object({ inputs: z.string(), texts: z.string(), held: z.n
 
 /**
  * Synthesizes the stacks, unless the cached output is up to date.
- * @param sources hash of the running source code, used in the cache key. @default GVFX_BUNDLE; without a hash, nothing
- * is cached
+ * @param sources hash of the running source code, used in the cache key.
+ * @default GVFX_BUNDLE; without a hash, nothing is cached
  * @throws Error when a guardrail is violated
  */
 export async function synthesizeCached(

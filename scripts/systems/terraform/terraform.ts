@@ -99,7 +99,8 @@ export class Terraform {
   /**
    * Saves a stack's plan to a file, for {@link applyPlan}.
    * @param options.refresh whether to read the real resources; if not, the configuration is compared only with the
-   * state. @default true
+   * state.
+   * @default true
    * @returns the plan as printed by `terraform show -json`; undefined if there are no changes
    */
   async plan(
@@ -167,7 +168,8 @@ export class Terraform {
    * Runs an apply or a destroy. SIGHUP, a second SIGINT or a closed pipe would end Terraform before it writes its state
    * and releases its lock. So it runs outside the terminal's process group, gets one SIGINT, and is waited for.
    * @param options.signal replaces this process's interrupts
-   * @param options.finish let it run to its end after an interrupt. @default false
+   * @param options.finish let it run to its end after an interrupt.
+   * @default false
    */
   private change(
     stack: AnyStackId,
