@@ -30,7 +30,7 @@ const run = (more: Partial<CaseRun>): CaseRun => ({
   ...more,
 });
 
-describe("dead after the last renewal", () => {
+describe("time from the last renewal to the worker's death", () => {
   const given = {
     phases: [
       phase(0, "a", "active"),
@@ -41,7 +41,7 @@ describe("dead after the last renewal", () => {
     stretches: [ran("a", 0, 19_100)],
   };
 
-  test("counts from when the renewal was sent until all was seen dead, once for each time that it was given up", () => {
+  test("runs from sending the renewal until all processes are confirmed dead, with one sample per lost lease", () => {
     expect(deathsOf(run(given))).toEqual([9_180]);
     const twice = {
       phases: [
@@ -56,15 +56,15 @@ describe("dead after the last renewal", () => {
     expect(deathsOf(run(twice))).toEqual([9_180, 9_600]);
   });
 
-  test("a worker that ticks on after it was called dead counts for as long as it does", () => {
+  test("includes ticks that a worker writes after it was reported dead", () => {
     expect(deathsOf(run({ ...given, stretches: [ran("a", 0, 22_000)] }))).toEqual([12_000]);
   });
 
-  test("without a word about the death, the last tick and one more stand for it", () => {
+  test("ends one tick after the last if the death was not logged", () => {
     expect(deathsOf(run({ ...given, phases: given.phases.slice(0, 2) }))).toEqual([9_200]);
   });
 
-  test("a wrapper that was frozen has no say: its worker did not run either", () => {
+  test("ignores a wrapper that was frozen together with its worker", () => {
     expect(
       deathsOf(
         run({
@@ -79,7 +79,7 @@ describe("dead after the last renewal", () => {
     ).toEqual([]);
   });
 
-  test("an ordered stop is none", () => {
+  test("ignores a requested stop", () => {
     expect(
       deathsOf(
         run({
@@ -94,18 +94,18 @@ describe("dead after the last renewal", () => {
     ).toEqual([]);
   });
 
-  test("the reason is worded as the protocol words it", () => {
+  test("relies on a reason text that the protocol's source contains", () => {
     expect(readFileSync("runtime/worker-lease/protocol.ts", "utf8")).toContain(
       "`no renewal for ${Math.round(sinceRenewalMs)} ms`",
     );
   });
 });
 
-describe("take-over", () => {
+describe("takeover time", () => {
   const EXPIRY = 20_000;
   const standby = phase(15_000, "b", "standby");
   const taken = (): LeasePhase => phase(41_500, "b", "active");
-  test("from the last renewal where the log tells, from the last tick where the log ended with the worker", () => {
+  test("counts from the last renewal if it is logged, or from the last tick if the log ended with the worker", () => {
     expect(
       takeOversOf(
         run({
@@ -129,13 +129,13 @@ describe("take-over", () => {
     ).toEqual([31_300]);
   });
 
-  test("a log that is gone with its node is not needed", () => {
+  test("does not need the log of a lost node", () => {
     expect(takeOversOf(run({ phases: [standby, taken()], stretches: [ran("a", 100, 10_200)] }), EXPIRY)).toEqual([
       31_300,
     ]);
   });
 
-  test("one that stood by only after the lease had run out waited for less, and shows nothing", () => {
+  test("ignores a contender that entered standby only after the lease expired", () => {
     expect(
       takeOversOf(
         run({
@@ -147,7 +147,7 @@ describe("take-over", () => {
     ).toEqual([]);
   });
 
-  test("a wrapper that is started again in its allocation takes over, too", () => {
+  test("includes a wrapper that restarted within its allocation", () => {
     expect(
       takeOversOf(
         run({
@@ -164,7 +164,7 @@ describe("take-over", () => {
     ).toEqual([31_800]);
   });
 
-  test("a lease that was given back was not taken over; nor is the first one", () => {
+  test("ignores a released lease and the first acquisition", () => {
     expect(
       takeOversOf(
         run({
@@ -183,7 +183,7 @@ describe("take-over", () => {
   });
 });
 
-test("a replacement is an allocation that was not there before the fault", () => {
+test("a replacement is an allocation that did not exist before the fault", () => {
   const events = [{ at: 5_000, kind: "fault" as const, what: "killed" }];
   const phases = [
     phase(0, "a", "active"),
@@ -196,7 +196,7 @@ test("a replacement is an allocation that was not there before the fault", () =>
 });
 
 describe("margins of a report", () => {
-  test("the longest of the samples, the bound and how many there are", () => {
+  test("give the longest sample, the bound and the sample count", () => {
     const margins = marginsOf(exampleReport());
     expect(margins).toEqual({
       "hand-over": { measuredMs: 2_080, of: 5_000, samples: 3 },
@@ -209,7 +209,7 @@ describe("margins of a report", () => {
     });
   });
 
-  test("a run in which the drill broke off gives no sample, and a bound that is not known no margin", () => {
+  test("take no sample from an aborted run, and are omitted for an unknown bound", () => {
     const report = exampleReport();
     const broken = { ...report, runs: report.runs.map((it) => ({ ...it, error: "no answer" })) };
     expect(marginsOf(broken)).toEqual({});

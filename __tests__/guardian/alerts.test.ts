@@ -21,7 +21,7 @@ const URLS = {
   ntfy: "https://ntfy.sh/topic",
 };
 
-describe("requests, built and not sent", () => {
+describe("building alert requests", () => {
   const build = (ALERT_URL: string, summary = ALERT.summary) =>
     buildAlertRequest(
       { destination: { secret: "ALERT_URL" } },
@@ -52,7 +52,7 @@ describe("requests, built and not sent", () => {
     });
   });
 
-  test.each(["canary.discord.com", "ptb.discord.com", "ptb.discordapp.com"])("%s is Discord too", (host) => {
+  test.each(["canary.discord.com", "ptb.discord.com", "ptb.discordapp.com"])("%s is recognized as Discord", (host) => {
     expect(build(`https://${host}/api/webhooks/1/x`).body).toBe(build(URLS.discord).body);
   });
 
@@ -66,7 +66,7 @@ describe("requests, built and not sent", () => {
     });
   });
 
-  test("ntfy, also on a host of one's own", () => {
+  test("ntfy, including a self-hosted server", () => {
     const expected = { body: HEADER + ALERT.summary, headers: { "x-priority": "5" } };
     expect(build(URLS.ntfy)).toMatchObject(expected);
     expect(buildAlertRequest({ destination: "https://push.example.com/t", format: "ntfy" }, {}, ALERT)).toMatchObject(
@@ -79,13 +79,16 @@ describe("requests, built and not sent", () => {
     ["discord", "content", 2_000],
     ["telegram", "text", 4_096],
     ["ntfy", "", 4_095],
-  ] as const)("%s: a long text is cut between characters, and only ntfy gets the token", (format, field, limit) => {
-    const { body, headers } = build(URLS[format], "😀<".repeat(5_000));
-    const text = field ? JSON.parse(body)[field] : body;
-    expect(Buffer.byteLength(text)).toBeLessThanOrEqual(limit);
-    expect(text).toMatch(/(😀|<|&lt;)…$/u);
-    expect(headers?.authorization !== undefined).toBe(format === "ntfy");
-  });
+  ] as const)(
+    "%s: long text is truncated at a character boundary, and only ntfy gets the token",
+    (format, field, limit) => {
+      const { body, headers } = build(URLS[format], "😀<".repeat(5_000));
+      const text = field ? JSON.parse(body)[field] : body;
+      expect(Buffer.byteLength(text)).toBeLessThanOrEqual(limit);
+      expect(text).toMatch(/(😀|<|&lt;)…$/u);
+      expect(headers?.authorization !== undefined).toBe(format === "ntfy");
+    },
+  );
 
   test.each([
     "",
@@ -96,7 +99,7 @@ describe("requests, built and not sent", () => {
   ])("the URL %j is refused without being quoted", (url) => expect(() => build(url)).toThrow(/^(?!.*hunter2).*Fix:/));
 });
 
-describe("a refusal", () => {
+describe("a rejected delivery", () => {
   const PATH = "/bot123456:s3cr%2Bt-path/sendMessage?chat_id=-42&key=query-secret";
   async function send(respond: Parameters<typeof double>[0]) {
     const server = await double(respond);
@@ -124,7 +127,7 @@ describe("a refusal", () => {
     decodeURIComponent(PATH),
     "bad token bearer-secret",
     `${"x".repeat(190)}bearer-secret`,
-  ])("never repeats a secret, and is short: %#", async (body) => {
+  ])("is reported briefly and without secrets: %#", async (body) => {
     const { error } = await send(() => ({ status: 404, body }));
     expect(error).toMatch(/^the destination answered 404: .{1,200}$/);
     expect(error).not.toMatch(/s3cr|secret|bearer|123456/);
@@ -135,12 +138,12 @@ describe("a refusal", () => {
     body: { description: "upgraded", parameters: { migrate_to_chat_id: -1_001_234_567_890 } },
   };
 
-  test("that names Telegram's new chat is followed", async () => {
+  test("that names Telegram's new chat is retried with that chat", async () => {
     const result = await send(({ body }) => (JSON.parse(body).chat_id === "-42" ? moved : { status: 200 }));
     expect(result).toEqual({ error: undefined, chats: ["-42", "-1001234567890"] });
   });
 
-  test("is followed only once", async () => {
+  test("is redirected only once", async () => {
     expect(await send(() => moved)).toMatchObject({
       error: "the destination answered 400: upgraded",
       chats: { length: 2 },
@@ -171,18 +174,21 @@ describe("the queue", () => {
     [413, 1],
     [403, 3],
     [500, 3],
-  ])("one alert rejected with %i gives way to a notice on attempt %i", async (status, attempts) => {
+  ])("an alert rejected with %i is replaced by a notice on attempt %i", async (status, attempts) => {
     respond = (summary) => (summary === "first" ? status : 200);
     for (let attempt = 0; attempt < attempts; attempt++) await alerts.flushNow();
     expect([received, alerts.failure]).toEqual([["rejected", "second"], undefined]);
   });
 
-  test.each([400, 404, 429, 503])("a destination that answers %i to everything loses nothing", async (status) => {
-    respond = () => status;
-    for (let attempt = 0; attempt < 5; attempt++) expect(await alerts.flushNow()).toContain(`${status}`);
-    respond = () => 200;
-    expect([await alerts.flushNow(), received]).toEqual([undefined, ["first", "second"]]);
-  });
+  test.each([400, 404, 429, 503])(
+    "no alert is lost while the destination answers every request with %i",
+    async (status) => {
+      respond = () => status;
+      for (let attempt = 0; attempt < 5; attempt++) expect(await alerts.flushNow()).toContain(`${status}`);
+      respond = () => 200;
+      expect([await alerts.flushNow(), received]).toEqual([undefined, ["first", "second"]]);
+    },
+  );
 
   test("a heartbeat to another origin carries no token", async () => {
     respond = () => 200;
@@ -194,7 +200,7 @@ describe("the queue", () => {
   });
 });
 
-test("a Postgres that accepts connections and says nothing is down", async () => {
+test("a Postgres that accepts connections but never responds counts as down", async () => {
   let frozen = false;
   const postgresDouble = createServer((socket) =>
     socket.on("error", () => {}).on("data", () => frozen || socket.write("N")),

@@ -55,13 +55,13 @@ test.each([
   expect(alerts).toEqual([[121, "critical"]]);
 });
 
-test("a lag in a fresh report is the job's own page", async () => {
+test("does not page for a lag in a fresh report, which the stream's job pages for itself", async () => {
   report(600, 0);
   await lookAt(605);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[], 600]);
 });
 
-test("silence during an outage or a declared downtime does not page, and the job gets the whole limit after it", async () => {
+test("missing reports during an outage or a declared downtime do not page, and the job gets the full limit afterwards", async () => {
   report(0, 0);
   explained = true;
   await lookAt(200, 900);
@@ -70,7 +70,7 @@ test("silence during an outage or a declared downtime does not page, and the job
   expect(alerts).toEqual([[1_021, "critical"]]);
 });
 
-test("the lag is that at the report's time, grows once the report is stale, and needs a base backup", async () => {
+test("the lag is measured at the report's time, grows once the report is stale, and requires a base backup", async () => {
   report(10, 8);
   await lookAt(30);
   expect(watch.gauges()).toEqual({ lag_seconds: 2, max_lag_seconds: 120 });

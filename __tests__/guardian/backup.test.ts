@@ -8,7 +8,7 @@ const MINUTE = 60_000;
 const SETTINGS = { variable: "gvfx/backup/status", lateAfterMs: 40 * MINUTE, copies: false };
 const at = (minutes: number) => new Date(START + minutes * MINUTE).toISOString();
 
-describe("the watch", () => {
+describe("backup monitoring", () => {
   let now = START;
   let nomad: NomadVariables;
   let server: Double;
@@ -37,7 +37,7 @@ describe("the watch", () => {
     await looking.look();
   };
 
-  test("planted: a backup that stays away is alerted when it is late, again after an hour, and said to be back", async () => {
+  test("planted: a late backup alerts, alerts again after an hour, and resolves", async () => {
     const looking = watch();
     backup({ recoveryPoint: at(0), lastSuccess: at(1), snapshot: "6a1f" });
     for (const minutes of [1, 39, 40]) await after(minutes, looking);
@@ -74,7 +74,7 @@ describe("the watch", () => {
     expect(said[0].summary).toContain("The last run failed: database: the disk is full.");
   });
 
-  test("a platform without any backup is alerted once that has lasted", async () => {
+  test("a platform without any backup alerts after a grace period", async () => {
     const looking = watch();
     await after(0, looking);
     await after(40, looking);
@@ -85,7 +85,7 @@ describe("the watch", () => {
     ]);
   });
 
-  test("while Nomad does not answer, what was last read grows old", async () => {
+  test("while Nomad is unreachable, the last status read keeps aging", async () => {
     const looking = watch();
     backup({ recoveryPoint: at(0), lastSuccess: at(1) });
     await after(1, looking);
@@ -100,7 +100,7 @@ describe("the watch", () => {
     expect(looking.gauges().age_seconds).toBe(41 * 60);
   });
 
-  test("a second copy is late by itself", async () => {
+  test("a late off-site copy alerts even if the local backup is fresh", async () => {
     backup({ recoveryPoint: at(0), lastSuccess: at(1), copied: at(-100), warning: "no off-site copy in S3: refused" });
     await after(2, watch({ copies: true }));
     expect(said).toEqual([
@@ -113,7 +113,7 @@ describe("the watch", () => {
     ]);
   });
 
-  test("the gauges are what is known, and nothing else", async () => {
+  test("the gauges include only known values", async () => {
     const looking = watch();
     expect(looking.gauges()).toEqual({ late_after_seconds: 2_400 });
     backup({ recoveryPoint: at(0), lastSuccess: at(1), bytes: "123", seconds: "60", checked: at(-60) });

@@ -19,11 +19,11 @@ const [task] = job.TaskGroups[0].Tasks;
 const template = (destination: string) => task.Templates!.find((t) => t.DestPath === destination)!;
 const settings = JSON.parse(template("local/settings.json").EmbeddedTmpl) as GuardianSettings;
 
-test("keeps every rule of a job", () => {
+test("satisfies all job rules", () => {
   expect(jobViolations(job)).toEqual([]);
 });
 
-test("is one copy with its own identity in Nomad, Consul and Vault, and a health check", () => {
+test("has one replica, its own identity in Nomad, Consul and Vault, and a health check", () => {
   expect(job.TaskGroups[0]).toMatchObject({ Count: 1, Scaling: { Min: 1, Max: 1 } });
   expect(task).toMatchObject({
     Identity: { Name: "default", Env: true, File: false },
@@ -37,7 +37,7 @@ test("is one copy with its own identity in Nomad, Consul and Vault, and a health
   });
 });
 
-test("delivers the whole program, unchanged by Nomad's templates and Terraform's", () => {
+test("delivers the entire program, unchanged by Nomad and Terraform templating", () => {
   const text = readFileSync(bundleFile(join(__dirname, "..", ".."), "guardian"), "utf8");
   const programs = task.Templates!.map(({ DestPath }) => DestPath).filter((path) => path.endsWith(".mjs"));
   expect(programs).toEqual(["local/guardian.mjs"]);
@@ -51,7 +51,7 @@ test("delivers the whole program, unchanged by Nomad's templates and Terraform's
   expect(template("local/settings.json").EmbeddedTmpl).not.toContain("{{");
 });
 
-test("its settings are the environment's", () => {
+test("takes its settings from the environment", () => {
   expect(settings).toMatchObject({
     mode: "advise",
     namespace: "gvfx",
@@ -81,7 +81,7 @@ test("its settings are the environment's", () => {
   });
 });
 
-describe("rounds are close enough for every trigger", () => {
+describe("rounds are frequent enough for every trigger", () => {
   const places = {
     port: port(9465),
     api: "http://api",
@@ -104,7 +104,7 @@ describe("rounds are close enough for every trigger", () => {
     },
   });
 
-  test("twice the samples fit into each window", () => {
+  test("each window fits twice the minimum number of samples", () => {
     for (const [name, samplesARound, everyMs] of [
       ["apiErrorRatio", 2, settings.probeIntervalMs],
       ["rlErrorRatio", 1, settings.probeIntervalMs],
@@ -124,20 +124,20 @@ describe("rounds are close enough for every trigger", () => {
     expect([mode(false), mode(true)]).toEqual(["act", "advise"]);
   });
 
-  test("copies that are on one node on purpose are not spread", () => {
+  test("replicas that share a node on purpose are not rebalanced", () => {
     expect(settings.spread.ids).toContain(JOBS.rlService);
     const pinnedToOne = guardianSettings({ ...environment, rlServiceNode: "server-2" }, places);
     expect(pinnedToOne.spread.ids).toEqual([JOBS.api, JOBS.frontend]);
   });
 
-  test("a window that cannot hold the samples fails synth, with what to do", () => {
+  test("a window too short for its samples fails synth, and the error gives the fix", () => {
     expect(() => guardianSettings(withTrigger("rlErrorRatio", Duration.seconds(9), 10), places)).toThrow(
       /rlErrorRatio needs 10 samples in 9s.*always be inconclusive.*lower minimumSamples/,
     );
   });
 });
 
-test("it reads the alert token and the API's, and nothing else; only the backup jobs, which alert by themselves, read the alert token too", () => {
+test("reads only the alert token and the API token; the alert token is shared only with the backup jobs, which send their own alerts", () => {
   expect(secretPathsFor(JOBS.guardian)).toEqual(["app/api-token", "ops/alert"]);
   expect(SECRETS.find((secret) => secret.field === "ALERT_TOKEN")?.readers).toEqual([
     JOBS.guardian,
@@ -151,7 +151,7 @@ test("it reads the alert token and the API's, and nothing else; only the backup 
   ]);
 });
 
-test("it moves owner and traffic only where it may act", () => {
+test("can change the owner and traffic keys only if it is allowed to act", () => {
   const keys = (guardianMode: "advise" | "act") =>
     jobRules("gvfx", JOBS.guardian, { leaseNodes: ["server-1"], guardianMode });
   const each = (policy: string) => ({

@@ -27,7 +27,7 @@ async function ledger(answer = variables.answer as Parameters<typeof double>[0])
   );
 }
 
-test("an entry is a variable of its own, created by check-and-set in its namespace with the workload's token", async () => {
+test("each entry is a separate variable, created by check-and-set in its namespace with the workload's token", async () => {
   const book = await ledger();
   book.append("verdict", { trigger: "apiErrorRatio", value: 0.06, reason: "because", previous: null });
   book.append("verdict", { trigger: "rlErrorRatio" });
@@ -56,7 +56,7 @@ test("an entry is a variable of its own, created by check-and-set in its namespa
   for (const path of variables.entries.keys()) expect(path).toMatch(/^[a-zA-Z0-9-_~/]{1,128}$/);
 });
 
-test("an answer that was lost is no second entry", async () => {
+test("a lost response does not create a duplicate entry", async () => {
   let lost = 1;
   const book = await ledger((request) => {
     const answer = variables.answer(request);
@@ -71,7 +71,7 @@ test("an answer that was lost is no second entry", async () => {
   expect(variables.entries.size).toBe(1);
 });
 
-test("another entry under the same name is never rewritten", async () => {
+test("a different entry with the same name is never overwritten", async () => {
   const book = await ledger();
   const taken = `${FOLDER}/${new Date(now).toISOString().replace(/[-:.]/g, "")}-0123abcd-0001`;
   variables.entries.set(taken, { id: "somebody else's", kind: "other" });
@@ -81,7 +81,7 @@ test("another entry under the same name is never rewritten", async () => {
   expect([...variables.entries.keys()]).toEqual([taken, `${taken}-2`]);
 });
 
-test("an outage is waited for with growing pauses, and entries arrive in order", async () => {
+test("retries with backoff during an outage, and entries arrive in order", async () => {
   const book = await ledger();
   variables.outage = true;
   book.append("first", {});
@@ -104,7 +104,7 @@ test("an outage is waited for with growing pauses, and entries arrive in order",
   expect(logged.every((line) => line.includes("the ledger cannot be written"))).toBe(true);
 });
 
-test("the task API's unix socket goes before an address", async () => {
+test("the task API's Unix socket takes precedence over an address", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-"));
   nomad = await double(variables.answer, join(folder, "api.sock"));
   const book = new Ledger(
@@ -119,7 +119,7 @@ test("the task API's unix socket goes before an address", async () => {
   rmSync(folder, { recursive: true });
 });
 
-test("a full backlog gives up summaries first, then what is oldest, never what is on its way", async () => {
+test("a full backlog drops summaries first, then the oldest entries, but never the one in flight", async () => {
   nomad = await double(() => ({ status: 200 }));
   let release = () => undefined as void;
   const delivered: string[] = [];

@@ -179,7 +179,7 @@ for (const [runtime, command] of RUNTIMES) {
   const here = isHere(command);
   const on = here ? describe : describe.skip;
   on(`under ${runtime}${here ? "" : " (not run: it is not on PATH)"}`, () => {
-    test("passes while all is well; acting, it takes the worker and then traffic away when the API fails, and says so everywhere", async () => {
+    test("passes while healthy; in acting mode, rolls back the worker and then traffic when the API fails, and reports it everywhere", async () => {
       scene = stage("nomad", "nomad");
       await scene.start(command, "act");
       for (const name of ["apiErrorRatio", "rlErrorRatio", "duplicateIngestionRuns", "unresolvedConvexWriteFailures"])
@@ -225,7 +225,7 @@ for (const [runtime, command] of RUNTIMES) {
       }
     });
 
-    test("advising, it alerts and records the same failure, and moves nothing", async () => {
+    test("in advisory mode, alerts and records the same failure, but rolls nothing back", async () => {
       scene = stage("nomad", "nomad");
       await scene.start(command, "advise");
       await scene.verdict("duplicateIngestionRuns", "pass");
@@ -253,39 +253,36 @@ for (const [runtime, command] of RUNTIMES) {
   });
 }
 
-describe("a gateway that failed", () => {
-  test.each(["advise", "act"] as const)(
-    "in mode %s it is placed again by one evaluation, and that is counted",
-    async (mode) => {
-      scene = stage("legacy", "legacy");
-      await scene.start(process.execPath, mode);
-      await scene.until(
-        "that all is well",
-        async () =>
-          (await scene.get("/metrics")).includes('gvfx_guardian_failed_allocations{job="gvfx-gateway"} 0') && "seen",
-      );
-      expect(scene.gateway.evaluations).toEqual([]);
-      scene.gateway.fail("server-2");
-      await scene.until("the evaluation", () => scene.gateway.newest("server-2").ClientStatus === "running");
-      await scene.until(
-        "its count",
-        async () =>
-          (await scene.get("/metrics")).includes('gvfx_guardian_evaluations_total{job="gvfx-gateway"} 1') && "seen",
-      );
-      expect(scene.output).toContain("evaluated, attempt 1");
-      expect(
-        scene.nomadRequests
-          .filter(({ path }) => path.endsWith("/evaluate"))
-          .map(({ headers }) => headers["x-nomad-token"]),
-      ).toEqual([TOKENS.NOMAD_TOKEN]);
-      expect(scene.alerts.filter(({ kind }) => kind === "system-job")).toEqual([]);
-      expect(scene.kv.writes).toEqual([]);
-    },
-  );
+describe("a failed gateway", () => {
+  test.each(["advise", "act"] as const)("in mode %s is replaced by one evaluation, which is counted", async (mode) => {
+    scene = stage("legacy", "legacy");
+    await scene.start(process.execPath, mode);
+    await scene.until(
+      "that all is well",
+      async () =>
+        (await scene.get("/metrics")).includes('gvfx_guardian_failed_allocations{job="gvfx-gateway"} 0') && "seen",
+    );
+    expect(scene.gateway.evaluations).toEqual([]);
+    scene.gateway.fail("server-2");
+    await scene.until("the evaluation", () => scene.gateway.newest("server-2").ClientStatus === "running");
+    await scene.until(
+      "its count",
+      async () =>
+        (await scene.get("/metrics")).includes('gvfx_guardian_evaluations_total{job="gvfx-gateway"} 1') && "seen",
+    );
+    expect(scene.output).toContain("evaluated, attempt 1");
+    expect(
+      scene.nomadRequests
+        .filter(({ path }) => path.endsWith("/evaluate"))
+        .map(({ headers }) => headers["x-nomad-token"]),
+    ).toEqual([TOKENS.NOMAD_TOKEN]);
+    expect(scene.alerts.filter(({ kind }) => kind === "system-job")).toEqual([]);
+    expect(scene.kv.writes).toEqual([]);
+  });
 });
 
-describe("when its surroundings fail", () => {
-  test("a store that answers 200 with nothing makes the counts inconclusive, and neither ledger nor alerts stop the evaluation", async () => {
+describe("when its dependencies fail", () => {
+  test("an empty 200 response makes the counts inconclusive, and ledger or alert failures do not stop the evaluation", async () => {
     scene = stage("nomad", "nomad");
     scene.nomad.outage = true;
     scene.pageAfterMs = 200;
@@ -309,7 +306,7 @@ describe("when its surroundings fail", () => {
     ).toBe(true);
   });
 
-  test("while traffic goes to legacy, an API that is ill is legacy's, and is no reason to take the worker away", async () => {
+  test("while traffic goes to legacy, an unhealthy API is legacy's and does not cause a worker rollback", async () => {
     scene = stage("nomad", "legacy");
     scene.api.ill = true;
     await scene.start(process.execPath, "act");
@@ -326,7 +323,7 @@ describe("when its surroundings fail", () => {
     expect(scene.kv.writes).toEqual([]);
   });
 
-  test("a guardian that is cut off from Consul too blames nobody, and moves nothing when it is back", async () => {
+  test("a guardian that also cannot reach Consul blames no service, and rolls nothing back after it reconnects", async () => {
     scene = stage("nomad", "nomad");
     await scene.start(process.execPath, "act");
     await scene.verdict("apiErrorRatio", "pass");
@@ -414,7 +411,7 @@ describe("when its surroundings fail", () => {
     expect(scene.kv.writes).toEqual([]);
   });
 
-  test("without a token it does not start, and says which one", () => {
+  test("refuses to start without a token, and names the missing one", () => {
     const others = { ...TOKENS, API_TOKEN: "" };
     const { status, stdout } = spawnSync(process.execPath, [BUNDLE, join(__dirname, "..", "..", "package.json")], {
       env: { PATH: process.env.PATH, ...others },

@@ -26,7 +26,7 @@ const fires = () =>
   post(JSON.stringify([{ ...NODE_AWAY, startsAt: new Date(START), endsAt: new Date(now + 240_000) }]));
 const isOver = () => post(JSON.stringify([{ ...NODE_AWAY, startsAt: new Date(START), endsAt: new Date(now) }]));
 
-test("a fault is told once, however often Prometheus sends it, and once when it is over", async () => {
+test("forwards a firing alert once, however often Prometheus resends it, and once when it resolves", async () => {
   for (let minute = 0; minute < 10; minute++, now += 60_000) expect(await fires()).toBe(200);
   for (let minute = 0; minute < 10; minute++, now += 60_000) expect(await isOver()).toBe(200);
   expect(told).toEqual([
@@ -35,17 +35,17 @@ test("a fault is told once, however often Prometheus sends it, and once when it 
   ]);
 });
 
-test("an alert that lasts, as a certificate's does, is repeated daily", async () => {
+test("a long-lasting alert, such as a certificate's, is repeated daily", async () => {
   for (; now <= START + 2 * 86_400_000; now += 180_000) await fires();
   expect(told).toHaveLength(3);
 });
 
-test("the same fault is told again after it was over", async () => {
+test("forwards an alert again if it fires after it has resolved", async () => {
   for (const send of [fires, isOver, fires]) await send();
   expect(told.map(([severity]) => severity)).toEqual(["critical", "info", "critical"]);
 });
 
-test("one of which nothing was heard any more, with the metrics' node for example, is new when it is heard of again", async () => {
+test("an alert that Prometheus stopped resending, as after the loss of its node, counts as new when it returns", async () => {
   await fires();
   now += 600_000;
   await fires();
@@ -57,6 +57,6 @@ test.each([
   ["no list", "{}", 400],
   ["an alert without a name", '[{"labels":{}}]', 400],
   ["too much", " ".repeat(2 ** 20 + 1), 413],
-])("%s is refused, and nobody is told", async (_what, text, status) => {
+])("%s is refused, and no alert is sent", async (_what, text, status) => {
   expect([await post(text), told]).toEqual([status, []]);
 });

@@ -36,7 +36,7 @@ test.each([11, 60, 150, 240, 289])("a second worker %d s out of phase is reporte
   expect(times.at(-1)).toBeLessThanOrEqual(3_600 + 900);
 });
 
-test("one worker at a time is never reported, whatever the restarts, slow passes and orders", () => {
+test("a single worker is never reported, despite restarts, slow passes and orders", () => {
   const life = fc.record({ lasts: fc.nat(2_000), pause: fc.nat(60), delays: fc.array(fc.nat(299)) });
   fc.assert(
     fc.property(fc.array(life), fc.array(fc.nat(7_200)), (lives, orders) => {
@@ -53,18 +53,18 @@ test("one worker at a time is never reported, whatever the restarts, slow passes
   );
 });
 
-test("nor are two passes that are nearly an interval late, or orders on a timer", () => {
+test("two passes that are nearly an interval late, or orders on a timer, are not reported", () => {
   expect(reported([585, 885, 900, 1_200])).toEqual([]);
   expect(reported(timer(0, 7_200), { orders: timer(100, 7_200) })).toEqual([]);
 });
 
-test("nor is one worker with another interval than the guardian expects", () => {
+test("a single worker with an unexpected interval is not reported", () => {
   for (const interval of timer(0, 1_200, 60))
     for (const actual of [60, 120, 180, 300, 600])
       expect([interval, actual, reported(timer(0, 3_600, actual), { interval })]).toEqual([interval, actual, []]);
 });
 
-test("through the API: the double's passes count, overlapping runs and unreadable data do not", async () => {
+test("through the API, monitor passes count, but overlapping runs and unreadable data do not", async () => {
   const store = new MemoryStore();
   const pairs = ["BTC-USDT"];
   // Overlapping runs, as when a backfill outlives the lock's timeout and the worker starts its own runs.

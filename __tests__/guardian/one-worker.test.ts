@@ -33,7 +33,7 @@ afterEach(() => api.close());
 const judged = (verdict: Verdict): Judgement => ({ verdict, value: 2, answered: 3, attempted: 3, reason: "2 is more" });
 const posts = () => api.requests.filter(({ method }) => method === "POST").length;
 
-test("halted once; one worker again is said, and the switch stays for a person to turn", async () => {
+test("halts trading once, reports the return to one worker, and leaves the kill switch for an operator to reset", async () => {
   for (const verdict of ["pass", "fail", "fail", "pass"] as const) await guard.look(judged(verdict), "nomad");
   expect([killSwitch.on, posts(), told.length]).toEqual([true, 1, 2]);
   expect(told[0]).toMatch(
@@ -42,7 +42,7 @@ test("halted once; one worker again is said, and the switch stays for a person t
   expect(told[1]).toMatch(/^warning: One worker runs again\. Trading stays halted/);
 });
 
-test("an API that does not do it is asked again, and that it failed is said once", async () => {
+test("retries if the API does not set the kill switch, and reports the failure once", async () => {
   fails = true;
   await guard.look(judged("fail"), "nomad");
   await guard.look(judged("fail"), "nomad");
@@ -52,13 +52,13 @@ test("an API that does not do it is asked again, and that it failed is said once
   expect([killSwitch.on, told.length]).toEqual([true, 2]);
 });
 
-test("a switch that is on already keeps its reason", async () => {
+test("a kill switch that is already on keeps its reason", async () => {
   killSwitch = { on: true, reason: "losing money" };
   await guard.look(judged("fail"), "legacy");
   expect([posts(), killSwitch.reason]).toEqual([0, "losing money"]);
 });
 
-test("what could not be judged halts nobody", async () => {
+test("an inconclusive verdict does not halt trading", async () => {
   await guard.look(undefined, "nomad");
   await guard.look(judged("inconclusive"), "nomad");
   await guard.look({ ...judged("fail"), value: null }, "nomad");
@@ -70,7 +70,7 @@ test("before the cutover the configuration is not read without cause, since a re
   expect(api.requests).toEqual([]);
 });
 
-describe("beside the app's circuit breaker", () => {
+describe("together with the app's circuit breaker", () => {
   const BREAKER = "account_risk_circuit_breaker";
   const clear = () => (killSwitch = { on: false, reason: undefined });
   const steps = {

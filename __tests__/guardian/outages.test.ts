@@ -128,7 +128,7 @@ test.each([
   expect(outages.reading()).toEqual([]);
 });
 
-test("a short restart pages nobody, but is recorded for the watch", async () => {
+test("a short restart does not page, but is recorded as evidence", async () => {
   down.add("worker");
   await advance(16);
   down.clear();
@@ -211,7 +211,7 @@ test.each(["worker", "exchange", "kill-switch", ...SETTINGS.endpoints.map(({ id 
   },
 );
 
-test("a guardian catches up on its second healthy check, and stays so through a worker's restart", async () => {
+test("a guardian catches up on its second healthy check, and stays caught up through a worker's restart", async () => {
   expect(outages.caughtUp).toBe(false);
   await advance(4);
   down.add("worker");
@@ -240,7 +240,7 @@ test("a legacy worker without the lease is judged by its data", async () => {
   expect(alerts).toMatchObject([{ symptoms: "data" }]);
 });
 
-test("no owner pages, and giving the worker to legacy resolves nothing until data arrives", async () => {
+test("a missing owner pages, and giving the worker to legacy resolves nothing until data arrives", async () => {
   kv.set(KEYS.workerOwner, "nobody");
   down.add("worker").add("lease");
   await advance(24);

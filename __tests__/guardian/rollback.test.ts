@@ -14,7 +14,7 @@ async function start(owner: string, traffic: string): Promise<{ rollBack(): Prom
 }
 afterEach(() => consul.close());
 
-test("moves the owner first and traffic after it, each by check-and-set with its own token, and a second time nothing", async () => {
+test("moves the owner and then traffic, each by check-and-set with its own token, and changes nothing on a second call", async () => {
   const { rollBack } = await start("nomad", "nomad");
   expect(await rollBack()).toBe("done");
   expect(kv.writes).toEqual(["gvfx/worker-owner=nobody", "gvfx/traffic=legacy"]);
@@ -42,7 +42,7 @@ test.each(["legacy", "nobody"])("touches nothing while the owner is %s", async (
   expect(kv.writes).toEqual([]);
 });
 
-test("another client that takes the worker away at the same moment wins, and traffic is left to that client", async () => {
+test("a client that changes the owner concurrently wins, and traffic is left to that client", async () => {
   const { rollBack } = await start("nomad", "nomad");
   kv.beforeWrite = (key) => key === KEYS.workerOwner && kv.set(key, "nobody");
   expect(await rollBack()).toBe("nothing to do");
@@ -50,7 +50,7 @@ test("another client that takes the worker away at the same moment wins, and tra
   expect(kv.get(KEYS.traffic)).toBe("nomad");
 });
 
-test("a write that changes nothing of substance in between is retried, and gives up for this round when it never ends", async () => {
+test("retries after a concurrent write of the same value, and gives up for this round if conflicts persist", async () => {
   const { rollBack } = await start("nomad", "nomad");
   let others = 1;
   kv.beforeWrite = (key) => others-- > 0 && kv.set(key, "nomad");
@@ -61,7 +61,7 @@ test("a write that changes nothing of substance in between is retried, and gives
   await expect(rollBack()).rejects.toThrow("gvfx/worker-owner changed 3 times");
 });
 
-test("traffic is left when the operator sets the owner between the two steps", async () => {
+test("leaves traffic unchanged when the operator sets the owner between the two steps", async () => {
   const { rollBack } = await start("nomad", "nomad");
   kv.beforeWrite = (key) => key === KEYS.traffic && (kv.set(KEYS.workerOwner, "legacy"), kv.set(KEYS.traffic, "nomad"));
   await rollBack();
@@ -69,7 +69,7 @@ test("traffic is left when the operator sets the owner between the two steps", a
   expect(kv.get(KEYS.traffic)).toBe("nomad");
 });
 
-test("a roll-back that an outage of Consul interrupted is finished later, by the guardian that runs then", async () => {
+test("a rollback interrupted by a Consul outage is completed later by whichever guardian is running", async () => {
   const { rollBack } = await start("nomad", "nomad");
   kv.outage = (request) => request.method === "PUT" && request.path.endsWith(KEYS.traffic);
   await expect(rollBack()).rejects.toThrow("PUT of gvfx/traffic answered 500");
@@ -84,7 +84,7 @@ test("a roll-back that an outage of Consul interrupted is finished later, by the
   expect(kv.get(KEYS.traffic)).toBe("nomad");
 });
 
-test("a Consul that does not answer moves nothing", async () => {
+test("changes nothing while Consul is unreachable", async () => {
   const { rollBack } = await start("nomad", "nomad");
   kv.outage = () => true;
   await expect(rollBack()).rejects.toThrow("answered 500");

@@ -29,7 +29,7 @@ describe("write failures", () => {
     expect(failedRuns([{ ...failed, error_summary: CLOSED_SUMMARY }], at)).toEqual([]);
   });
 
-  test("the last failure is not judged while a later run is under way: a hand-over is no failure, and failing again and again is one", () => {
+  test("the last failure does not count while a later run is in progress, so a hand-over passes but repeated failures count", () => {
     const failed = (from: number, id: string) => run(from, from - 5, { status: "failed", id });
     expect(failedRuns([failed(300, "stopped"), run(290)], at)).toEqual([]);
     expect(failedRuns([failed(300, "first"), failed(290, "second"), run(280)], at)).toEqual(["first"]);
@@ -46,7 +46,7 @@ describe("write failures", () => {
     expect(failedRuns([failed(300, "stuck"), run(290)], { ...at, timeoutMs: 290_000 })).toEqual(["stuck"]);
   });
 
-  test("a retry counts from the age of the window on; a given-up one for the look-back", () => {
+  test("a pending retry counts once it is as old as the window, and an abandoned one during the look-back period", () => {
     const item = (status: string, created: number, updated = created) => ({
       id: `${status}-${created}`,
       status,

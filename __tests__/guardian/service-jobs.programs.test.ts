@@ -27,7 +27,7 @@ const during = async (watch: { look(): Promise<void> }, ms: number) => {
   for (const end = now + ms; now < end; now += 10 * SECOND) await watch.look();
 };
 
-describe("a job that Nomad has given up", () => {
+describe("a job whose deployment and automatic revert failed", () => {
   const revival = () =>
     new GivenUpJobs(
       {
@@ -50,7 +50,7 @@ describe("a job that Nomad has given up", () => {
     nomad.register("old");
   };
 
-  test("runs again within a minute of the outage's end, as the version that was healthy last", async () => {
+  test("runs its last healthy version within a minute of the outage's end", async () => {
     const watch = revival();
     giveUp();
     await during(watch, 10 * MINUTE);
@@ -70,7 +70,7 @@ describe("a job that Nomad has given up", () => {
     ]);
   });
 
-  test("planted: a healthy job, a stopped job, and a job whose copies run although its newest version failed are left alone", async () => {
+  test("planted: a healthy job, a stopped job, and a job whose replicas run although its newest version failed are left alone", async () => {
     const watch = revival();
     await during(watch, MINUTE);
     giveUp();
@@ -82,7 +82,7 @@ describe("a job that Nomad has given up", () => {
     expect(nomad.asked).toEqual([]);
   });
 
-  test("is left to a procedure that works on the jobs, until that is over", async () => {
+  test("is not reverted while a procedure is working on the jobs", async () => {
     const watch = revival();
     giveUp();
     busy = true;
@@ -93,7 +93,7 @@ describe("a job that Nomad has given up", () => {
     expect(nomad.asked).toHaveLength(1);
   });
 
-  test("one that was never healthy cannot be run again, and a person hears of it at once", async () => {
+  test("cannot be reverted if it was never healthy, and alerts the operator at once", async () => {
     const watch = revival();
     giveUp();
     for (const version of nomad.versions) version.Stable = false;
@@ -105,7 +105,7 @@ describe("a job that Nomad has given up", () => {
   });
 });
 
-describe("copies on one node", () => {
+describe("replicas on one node", () => {
   const spread = () =>
     new Spread(
       {
@@ -125,7 +125,7 @@ describe("copies on one node", () => {
     nomad.place(["server-2", "server-2"]);
   };
 
-  test("are spread again a minute after the other is back, one of them once", async () => {
+  test("are rebalanced a minute after the other node returns, by moving one replica once", async () => {
     const watch = spread();
     await during(watch, MINUTE);
     loseServer1();
@@ -141,7 +141,7 @@ describe("copies on one node", () => {
     expect(watch.reading()).toEqual({ "gvfx-api": 1 });
   });
 
-  test("planted: a node without room for them. They are moved ever more rarely", async () => {
+  test("planted: moves back off if the other node has no capacity", async () => {
     const watch = spread();
     loseServer1();
     // Adds a node that appears ready and eligible, but on which the scheduler places nothing.

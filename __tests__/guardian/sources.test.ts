@@ -7,24 +7,24 @@ const answered = (status: number) => probe(Promise.resolve({ status, text: "" })
 const broken = (code: string) => probe(Promise.reject(Object.assign(new Error("no"), { code })), now);
 
 describe("a probe", () => {
-  test.each([200, 204])("answered %d is well", async (status) =>
+  test.each([200, 204])("with status %d is healthy", async (status) =>
     expect((await answered(status)).sample).toEqual({ at: 1_000, error: false }),
   );
-  test.each([500, 502, 503, 504])("answered %d is an error", async (status) =>
+  test.each([500, 502, 503, 504])("with status %d is an error", async (status) =>
     expect((await answered(status)).sample).toEqual({ at: 1_000, error: true }),
   );
-  test.each([401, 403, 404, 429, 302])("answered %d says nothing of the service's health", async (status) =>
+  test.each([401, 403, 404, 429, 302])("with status %d is no evidence of the service's health", async (status) =>
     expect((await answered(status)).sample).toHaveProperty("missing"),
   );
   test.each(["ECONNREFUSED", "ConnectionRefused", "ECONNRESET", "TIMEOUT", "ENOTFOUND"])(
     "that ends in %s is an error",
     async (code) => expect((await broken(code)).sample).toEqual({ at: 1_000, error: true }),
   );
-  test("whose name the node's resolver cannot look up is missing data", async () =>
+  test("whose host name does not resolve on the node is missing data", async () =>
     expect((await broken("EAI_AGAIN")).sample).toHaveProperty("missing"));
 });
 
-describe("a read of what ingestion leaves", () => {
+describe("reading ingestion runs and retries", () => {
   const WINDOWS = { duplicates: 600_000, failures: 600_000 };
   let api: Api;
   let server: Double;
@@ -73,7 +73,7 @@ describe("a read of what ingestion leaves", () => {
     });
   });
 
-  test("runs speak for themselves, and recent ones for an empty retry queue; old ones do not", async () => {
+  test("any runs validate the run count, but only recent runs validate an empty retry queue", async () => {
     api.runs = [run(60)];
     expect(await read()).toEqual({
       duplicates: expect.objectContaining({ count: 0 }),
@@ -86,7 +86,7 @@ describe("a read of what ingestion leaves", () => {
     });
   });
 
-  test("counts failed runs and old retries, and takes no overlap for a second worker", async () => {
+  test("counts failed runs and old retries, and does not treat overlapping runs as a second worker", async () => {
     api.runs = [run(10, { status: "failed", feed: "ticker" }), run(60), run(60.2)];
     api.retries = [retry(700), retry(10)];
     expect(await read()).toEqual({
@@ -95,7 +95,7 @@ describe("a read of what ingestion leaves", () => {
     });
   });
 
-  test("a refusal, a failure and nonsense are missing data", async () => {
+  test("a refused request, a server error and a malformed response are missing data", async () => {
     for (const body of [
       { status: 401 },
       { status: 500 },
@@ -109,7 +109,7 @@ describe("a read of what ingestion leaves", () => {
     }
   });
 
-  test("no answer in time is missing data", async () => {
+  test("a timeout is missing data", async () => {
     await server.close();
     server = await double(
       () => new Promise((resolve) => setTimeout(() => resolve({ status: 200, body: { data: [] } }), 600)),
@@ -120,7 +120,7 @@ describe("a read of what ingestion leaves", () => {
     );
   });
 
-  test("pages are read until they reach behind the window; where they never do, nothing is concluded", async () => {
+  test("reads pages until they cover the window, and concludes nothing if they never do", async () => {
     await server.close();
     const page = (from: number) => Array.from({ length: 250 }, (_, i) => run(from + i * 0.1));
     let deepest = 3_000;

@@ -18,14 +18,14 @@ const SETTINGS = {
   namespace: "gvfx",
 };
 
-test("the jobs that are watched are exactly those of kind system", () => {
+test("monitors exactly the jobs of kind system", () => {
   const system = JOB_KEYS.map((key) => renderJob(JOB_BUILDERS[key](environment, pinned))).filter(
     ({ Type }) => Type === "system",
   );
   expect(system.map(({ ID }) => ID)).toEqual(SYSTEM_JOBS);
 });
 
-describe("the watch over system jobs", () => {
+describe("system job monitoring", () => {
   let now: number;
   let nomad: NomadSystemJob;
   let server: Double;
@@ -54,7 +54,7 @@ describe("the watch over system jobs", () => {
   };
   const seconds = () => nomad.evaluations.map((at) => at / SECOND);
 
-  test("planted: no evaluation. A node's gateway that failed is evaluated at the next look, once, and runs", async () => {
+  test("planted: no evaluation. A failed gateway is evaluated once at the next check, and runs again", async () => {
     await during(MINUTE);
     nomad.fail("server-1");
     await during(MINUTE);
@@ -97,12 +97,12 @@ describe("the watch over system jobs", () => {
     expect(seconds()).toEqual([60]);
   });
 
-  test("planted: an evaluation of a job that is well. An hour of it asks for none", async () => {
+  test("planted: an evaluation of a healthy job. None is requested in an hour", async () => {
     await during(60 * MINUTE);
     expect(seconds()).toEqual([]);
   });
 
-  test("a node without any allocation of it is seen: Nomad forgets a failed one after an hour", async () => {
+  test("detects a node without any allocation, since Nomad garbage-collects a failed one after an hour", async () => {
     nomad.collect("server-2");
     await during(MINUTE);
     expect(seconds()).toEqual([0]);
@@ -110,7 +110,7 @@ describe("the watch over system jobs", () => {
     expect(nomad.newest("server-2").ClientStatus).toBe("running");
   });
 
-  test("a failed allocation that was replaced since is ignored, in any order of Nomad's list", async () => {
+  test("ignores a failed allocation that has been replaced, in any order of Nomad's list", async () => {
     nomad.fail("server-1");
     nomad.place("server-1");
     await during(MINUTE);
@@ -124,7 +124,7 @@ describe("the watch over system jobs", () => {
     ["is out of reach", { Status: "disconnected" }],
     ["takes no work", { SchedulingEligibility: "ineligible" }],
     ["drains", { Drain: true }],
-  ])("planted: the node of the failed allocation %s: no evaluation until it is back", async (_title, change) => {
+  ])("planted: the node of the failed allocation %s: no evaluation until it recovers", async (_title, change) => {
     const node = nomad.nodes.get("server-1")!;
     const well = { ...node };
     nomad.fail("server-1");
@@ -136,7 +136,7 @@ describe("the watch over system jobs", () => {
     expect(seconds()).toEqual([1_800]);
   });
 
-  test("a node that Nomad has forgotten is not well either", async () => {
+  test("a node that Nomad no longer lists also counts as unhealthy", async () => {
     nomad.fail("server-2");
     nomad.nodes.delete("server-2");
     await during(MINUTE);
@@ -153,13 +153,13 @@ describe("the watch over system jobs", () => {
     expect(seconds()).toEqual([]);
   });
 
-  test("an allocation that an operator stopped is placed again: Nomad replaces none of a system job", async () => {
+  test("replaces an allocation that an operator stopped, which Nomad does not do for a system job", async () => {
     Object.assign(nomad.newest("server-1"), { DesiredStatus: "stop", ClientStatus: "complete" });
     await during(MINUTE);
     expect(seconds()).toEqual([0]);
   });
 
-  test("planted: a tight loop. An image that always fails makes a new allocation each time, and is evaluated ever more rarely all the same", async () => {
+  test("planted: a tight loop. Evaluations back off although an image that always fails creates a new allocation each time", async () => {
     nomad.becomes = "failed";
     nomad.fail("server-1");
     await during(45 * MINUTE);
@@ -195,7 +195,7 @@ describe("the watch over system jobs", () => {
     expect(seconds()).toEqual([failedAt, failedAt + 30]);
   });
 
-  test("planted: the back-off forgotten too soon. One that fails a minute after each start goes on with it", async () => {
+  test("planted: the backoff resets too soon. It continues for an allocation that fails a minute after each start", async () => {
     for (let minute = 0; minute < 30; minute += 1) {
       if (nomad.newest("server-1").ClientStatus === "running") nomad.fail("server-1");
       await during(MINUTE);
@@ -203,7 +203,7 @@ describe("the watch over system jobs", () => {
     expect(seconds()).toEqual([0, 60, 120, 240, 480, 960, 1_560]);
   });
 
-  test("two nodes that fail at once take one evaluation", async () => {
+  test("two nodes that fail at once need only one evaluation", async () => {
     nomad.fail("server-1");
     nomad.fail("server-2");
     await during(MINUTE);
@@ -211,7 +211,7 @@ describe("the watch over system jobs", () => {
     expect(log).toHaveLength(2);
   });
 
-  test("an evaluation that is refused is not counted, is tried as rarely, and the alert has the command", async () => {
+  test("a refused evaluation is not counted, is retried with the same backoff, and the alert includes the command", async () => {
     nomad.fail("server-1");
     nomad.refuses = { POST: 403 };
     await during(5 * MINUTE);
@@ -227,7 +227,7 @@ describe("the watch over system jobs", () => {
     ]);
   });
 
-  test("what cannot be read is said once, is not evaluated, and is absent from the metrics", async () => {
+  test("an unreadable job is reported once, is not evaluated, and is absent from the metrics", async () => {
     nomad.fail("server-1");
     nomad.refuses = { GET: 403 };
     await during(MINUTE);
@@ -255,7 +255,7 @@ describe("the watch over system jobs", () => {
     );
   });
 
-  test("looks are no closer than they may be, and a slow one is not joined by another", async () => {
+  test("checks keep their minimum interval, and never overlap", async () => {
     await Promise.all([watch.look(), watch.look()]);
     now += SETTINGS.lookIntervalMs - 1;
     await watch.look();

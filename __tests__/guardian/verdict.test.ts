@@ -11,7 +11,7 @@ const missing = (n: number): Sample[] =>
   Array.from({ length: n }, (_, i) => ({ at: NOW - (n - 1 - i) * 1_000, missing: "answered 401" }));
 
 describe("a ratio", () => {
-  test("at the threshold passes, one error more fails", () => {
+  test("passes at the threshold, and fails with one more error", () => {
     expect(judge(TRIGGER, probes(95, 5), NOW)).toMatchObject({ verdict: "pass", value: 0.05 });
     expect(judge(TRIGGER, probes(94, 6), NOW)).toMatchObject({
       verdict: "fail",
@@ -20,18 +20,18 @@ describe("a ratio", () => {
     });
   });
 
-  test("is not judged with one sample too few, however bad they are", () => {
+  test("is inconclusive with one sample too few, even if all are errors", () => {
     expect(judge(TRIGGER, probes(0, 19), NOW)).toMatchObject({ verdict: "inconclusive", value: null, attempted: 19 });
     expect(judge(TRIGGER, probes(0, 20), NOW).verdict).toBe("fail");
     expect(judge(TRIGGER, probes(20, 0), NOW).verdict).toBe("pass");
   });
 
-  test("no traffic is not success, and not failure either before anything was asked", () => {
+  test("is inconclusive before any request was made", () => {
     for (const missingData of ["inconclusive", "fail"] as const)
       expect(judge({ ...TRIGGER, missingData }, [], NOW).verdict).toBe("inconclusive");
   });
 
-  test("what was asked and gave no data is what the trigger says of missing data", () => {
+  test("follows the trigger's missingData setting if requests returned no data", () => {
     expect(judge(TRIGGER, missing(20), NOW)).toMatchObject({
       verdict: "inconclusive",
       answered: 0,
@@ -52,7 +52,7 @@ describe("a ratio", () => {
 
 describe("a count", () => {
   const trigger: Trigger = { windowMs: 600_000, threshold: 1, minimumSamples: 1, missingData: "inconclusive" };
-  test("at the threshold passes, one more fails, and zero is a value", () => {
+  test("passes at the threshold, fails above it, and treats zero as a value", () => {
     const at = (count: number) => judge(trigger, [{ at: NOW, count }], NOW);
     expect([at(0), at(1), at(2)].map(({ verdict, value }) => [verdict, value])).toEqual([
       ["pass", 0],
@@ -60,7 +60,7 @@ describe("a count", () => {
       ["fail", 2],
     ]);
   });
-  test("is what the newest read with data says", () => {
+  test("comes from the newest read that returned data", () => {
     expect(
       judge(
         trigger,
@@ -94,7 +94,7 @@ test.each(Object.entries(environment.cutover.rollback))(
   },
 );
 
-test("over all triggers one failure fails, and only passes pass", () => {
+test("the overall verdict fails if any trigger fails, and passes only if all pass", () => {
   expect(overall(["pass", "inconclusive", "fail"])).toBe("fail");
   expect(overall(["pass", "inconclusive"])).toBe("inconclusive");
   expect(overall(["pass", "pass"])).toBe("pass");

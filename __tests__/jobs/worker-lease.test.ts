@@ -36,7 +36,7 @@ test("the lease program runs the worker", () => {
   expect(file("local/worker-lease.mjs")).toBe(readFileSync("runtime/worker-lease.mjs", "utf8"));
 });
 
-test("it is told the environment's keys and times, and by Nomad what only the node knows", () => {
+test("it gets its keys and durations from the environment, and node-specific values from Nomad", () => {
   expect(JSON.parse(file("local/worker-lease.json")!)).toEqual({
     owner: "nomad",
     keys: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
@@ -78,13 +78,13 @@ const rendered = (env: Environment): unknown =>
       .replaceAll("{{ env `meta.tailnet_address` }}", "100.64.0.11"),
   );
 
-test("the lease program takes them", () => {
+test("the lease program accepts the settings", () => {
   expect(JSON.stringify(rendered(environment))).not.toContain("{{");
   for (const env of [environment, staging, loadEnvironment("lab")])
     expect([env.name, findSettingsErrors(rendered(env))]).toEqual([env.name, []]);
 });
 
-test("property: the lease program takes all times that an environment may have", () => {
+test("property: the lease program accepts all durations that are valid in an environment", () => {
   const from = (min: number, max: number) => fc.integer({ min, max });
   let taken = 0;
   fc.assert(
@@ -131,7 +131,7 @@ test("property: the lease program takes all times that an environment may have",
   expect(taken).toBeLessThan(1_900);
 });
 
-test("its token is that of the role, where the image's user can read it", () => {
+test("it gets the role's token in a file that the image's user can read", () => {
   expect(task.Consul).toEqual({});
   expect(task.Templates).toContainEqual(
     expect.objectContaining({
@@ -143,13 +143,13 @@ test("its token is that of the role, where the image's user can read it", () => 
   );
 });
 
-test("it listens where Nomad publishes, and the worker beside it", () => {
+test("it listens on the port that Nomad publishes, and the worker on the next port", () => {
   expect(group.Networks).toEqual([{ DynamicPorts: [{ Label: "metrics", To: 9464, HostNetwork: "tailnet" }] }]);
   expect(group.Services[0].Checks).toMatchObject([{ Type: "http", Path: "/healthz" }]);
   expect(task.Env).toMatchObject({ METRICS_PORT: "9465" });
 });
 
-test("it is stopped in time, started again at once, and hands over without a delay that nobody needs", () => {
+test("it is stopped in time, restarts at once, and hands over without unnecessary delay", () => {
   expect(task).toMatchObject({ KillSignal: "SIGTERM", KillTimeout: 28_000_000_000 });
   expect(group.ShutdownDelay).toBe(1_000_000_000);
   expect(group.RestartPolicy).toEqual({ Attempts: 5, Interval: 60_000_000_000, Delay: 1_000_000_000, Mode: "fail" });
@@ -166,7 +166,7 @@ describe("Consul's servers", () => {
   const delivered = (fallback: EnvironmentInput["lease"]["fallback"], input: EnvironmentInput = production) =>
     workerJob(withFallback(input, fallback), pinned).group.tasks[0].templates;
 
-  test("are trusted by the environment's own authority", () => {
+  test("are verified with the environment's CA", () => {
     expect(new X509Certificate(file("local/consul-ca.pem")!).ca).toBe(true);
     expect(delivered({ enabled: true, authority: { pem } })).toContainEqual({
       data: pem,
@@ -174,7 +174,7 @@ describe("Consul's servers", () => {
     });
   });
 
-  test("of a lab are asked once its authority is made", () => {
+  test("of a lab are used only once its CA exists", () => {
     const before = withFallback(lab, { enabled: true, authority: { file: join(folder, "none.pem") } });
     expect(leaseSettings(before)).toMatchObject({ servers: [] });
     expect(leaseSettings(before)).not.toHaveProperty("caFile");
@@ -184,7 +184,7 @@ describe("Consul's servers", () => {
     });
   });
 
-  test("of the lab listen on their own port, not on the one that is published for the operator", () => {
+  test("of the lab are reached on their internal port, not the one published for the operator", () => {
     expect(loadEnvironment("lab").consul.address).toBe("https://127.0.0.1:18501");
     expect(leaseSettings(withFallback(lab, { enabled: true, authority: { file: made } })).servers).toEqual([
       "https://100.127.0.21:8501",
@@ -193,7 +193,7 @@ describe("Consul's servers", () => {
     ]);
   });
 
-  test("that speak http need none, and keep the port that is given", () => {
+  test("that use HTTP need no CA, and keep the configured port", () => {
     expect(
       leaseSettings(
         withFallback(production, { enabled: true }, { address: "http://100.64.0.21:8599", servers: ["100.64.0.21"] }),
@@ -201,7 +201,7 @@ describe("Consul's servers", () => {
     ).toMatchObject({ servers: ["http://100.64.0.21:8599"] });
   });
 
-  test("are left alone when the environment says so", () => {
+  test("are not used when the environment disables the fallback", () => {
     const settings = leaseSettings(withFallback(production, { enabled: false, reason: "closed to the nodes" }));
     expect(settings.servers).toEqual([]);
     expect(settings.agents).toHaveLength(1);

@@ -8,7 +8,7 @@ import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { environment, pinned } from "../jobs/worked-example";
 
-test("planted: no connection of Prometheus stays open to what waits for its last one when it stops", () => {
+test("planted: Prometheus scrapes no service that waits for open connections to close when it stops", () => {
   const drained = Object.values(JOB_BUILDERS)
     .map((build) => build(environment, pinned))
     .filter(({ group }) => JSON.stringify(group).includes(DRAIN_SCRIPT_PATH));
@@ -17,7 +17,7 @@ test("planted: no connection of Prometheus stays open to what waits for its last
   for (const { id } of drained) for (const service of servicesOf(id)) expect(asked).not.toContain(service);
 });
 
-test("what Prometheus takes for a template of its own reaches it as it is", () => {
+test("Prometheus's own templates reach it unchanged by Nomad", () => {
   const [{ Templates }] = renderJob(metricsJob(environment, pinned)).TaskGroups[0].Tasks;
   const rules = Templates!.find(({ DestPath }) => DestPath === "local/rules.json")!.EmbeddedTmpl;
   expect(rules).toContain('{{ "{{" }} $labels.node }} is unreachable');
@@ -25,7 +25,7 @@ test("what Prometheus takes for a template of its own reaches it as it is", () =
   expect(rules.replaceAll('{{ "{{" }}', "")).not.toContain("{{");
 });
 
-test("the age of candles is that of the shortest interval, in any order of the environment's intervals", () => {
+test("the candle age uses the shortest interval, in any order of the environment's intervals", () => {
   const other = parseEnvironment("production", {
     ...production,
     coverage: { ...production.coverage, intervals: ["1M", "4h", "15m", "1h"] },

@@ -56,7 +56,7 @@ test.each<[string, Event[], object[]]>([
   expect(findOomKills(allocation("gvfx-api", "api", events))).toMatchObject(kills);
 });
 
-test("every task is given the field that sets its limit, and no other", () => {
+test("every task maps to exactly the field that sets its memory limit", () => {
   const resources = Object.entries(everything.resources);
   const fields = JOB_KEYS.flatMap((key) => {
     const { id, group } = JOB_BUILDERS[key](everything, pinned);
@@ -119,7 +119,7 @@ describe("the CLI", () => {
   test.each([
     ["out of memory in a deployment", ["gvfx-api"], 1],
     ["out of memory earlier", ["gvfx-rl-service", "gvfx-backup"], 0],
-  ])("why: %s", async (scene, jobs, expected) => {
+  ])("the why command: %s", async (scene, jobs, expected) => {
     const written: string[] = [];
     const command = whyCommand(() => ({ ...environment, nomad: { ...environment.nomad, address: server.url } }), {
       variables: { NOMAD_TOKEN: "reader", NOMAD_CACERT: "ca.pem" },
@@ -134,13 +134,13 @@ describe("the CLI", () => {
     expectTranscript("why", jobs, { written: written.join("\n"), status }, [times], scene);
   });
 
-  test("a dead system job names the field", async () => {
+  test("the report of a dead system job names the memory limit's field", async () => {
     expect(await findDeadAllocations(new NomadApi(endpoint()), "gvfx-gateway")).toMatchObject([
       { reason: expect.stringContaining("resources.gateway.memoryMax") },
     ]);
   });
 
-  test("status gets the kill as a failed task's last event, and the kills of a task that runs again", async () => {
+  test("status shows the kill as a failed task's last event, and the kills of a task that has restarted", async () => {
     const [failed, , restarted] = await new NomadClient(endpoint()).allocations();
     expect(failed.tasks[0].lastEvent).toContain("resources.api.memoryMax");
     expect(restarted).toMatchObject({

@@ -71,7 +71,7 @@ test.each([
   ["a stale dashboard", { ...MARKED, enabled: false }],
   ["a restore", OFF],
   ["the circuit breaker", { enabled: true, reason: BREAKER_REASON }],
-])("takes the kill switch back from %s, without another alert", async (_name, changed) => {
+])("takes over the kill switch from %s, without another alert", async (_name, changed) => {
   store(HALTED);
   await check();
   platform.app.killSwitch = changed;

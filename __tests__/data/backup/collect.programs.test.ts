@@ -42,7 +42,7 @@ const at = (path: string) => join(folder.data, path.slice(RUN_FOLDER.length + 1)
 const manifest = () => parseBackupManifest(readFileSync(at(BACKUP_PATHS.manifest), "utf8"));
 const object = (bucket: string, key: string) => join(at(BACKUP_PATHS.objects), bucket, key);
 
-test("copies what is there and what was deleted since the dump began, over several pages, and says so line by line", async () => {
+test("copies current objects and those deleted since the dump began, across listing pages, and logs its progress", async () => {
   services.buckets.set("convex-files", [
     { key: "replaced", id: "1", at: BEFORE, body: "old" },
     { key: "replaced", id: "2", at: BEFORE, body: "new", type: "text/plain" },
@@ -115,12 +115,12 @@ test("between base backups it takes the cluster snapshots and lists no bucket", 
   ]);
 });
 
-test("leaves the larger reserve that the plan names on the data node", async () => {
+test("keeps the larger disk reserve that the plan sets on the data node", async () => {
   planned("base", 2 ** 40);
   expect(await collect()).toMatchObject({ status: 1, output: expect.stringContaining("not enough disk space") });
 });
 
-test("waits for the dump, and gives up with where to look", async () => {
+test("waits for the dump, and times out with a message that says what to check", async () => {
   folder.remove();
   folder = new RunFolder();
   planned("base");
@@ -133,7 +133,7 @@ test("waits for the dump, and gives up with where to look", async () => {
   expect(folder.step("failed")).toContain("no dump of Postgres");
 });
 
-test("a store that stumbles is asked again, and an object that is cut short is not kept as it came", async () => {
+test("retries a failed download, and fails on a truncated object", async () => {
   services.buckets.set("convex-files", [{ key: "a", id: "1", at: BEFORE, body: "abc" }]);
   services.failing.set("a", 1);
   expect(await collect()).toMatchObject({
@@ -146,13 +146,13 @@ test("a store that stumbles is asked again, and an object that is cut short is n
   expect(folder.step("failed")).toContain("MinIO listed 3 bytes and gave 2");
 });
 
-test("planted: a bucket that is not versioned is a warning that names it", async () => {
+test("planted: an unversioned bucket causes a warning that names it", async () => {
   services.unversioned.add("convex-modules");
   expect((await collect()).status).toBe(0);
   expect(folder.step("warnings")).toMatch(/^the bucket convex-modules is not versioned: .*\n$/);
 });
 
-test("planted: objects that would fill the disk are not copied, and what is to be done is said", async () => {
+test("planted: objects that would fill the disk are not copied, and the error gives the fix", async () => {
   services.buckets.set("convex-files", [{ key: "a", id: "1", at: BEFORE, body: "abc" }]);
   expect(await collect({ reserveBytes: 2 ** 60 })).toMatchObject({
     status: 1,
@@ -163,7 +163,7 @@ test("planted: objects that would fill the disk are not copied, and what is to b
   expect(existsSync(object("convex-files", "a"))).toBe(false);
 });
 
-test("planted: a key that would leave the backup's folder is refused, and named", async () => {
+test("planted: a key that would escape the backup's folder is refused and named", async () => {
   services.buckets.set("convex-files", [{ key: "../../escape", id: "1", at: BEFORE, body: "x" }]);
   expect(await collect()).toMatchObject({
     status: 1,
@@ -171,7 +171,7 @@ test("planted: a key that would leave the backup's folder is refused, and named"
   });
 });
 
-test("a wrong key of the store is said with the store's own word", async () => {
+test("reports a wrong access key with the object store's error code", async () => {
   expect(await collect({}, { BACKUP_STORE_KEY_ID: "OTHER" })).toMatchObject({
     status: 1,
     output: expect.stringContaining("answered 403 (AccessDenied: no signature)"),
@@ -182,8 +182,8 @@ test("a wrong key of the store is said with the store's own word", async () => {
   });
 });
 
-describe("snapshots of the clusters", () => {
-  test("what is not permitted is not asked for, and the manifest says who decided that", async () => {
+describe("cluster snapshots", () => {
+  test("a snapshot that is not permitted is not requested, and the manifest names the setting", async () => {
     await collect({
       clusterSnapshots: {
         consul: { permitted: false, reason: "it could do anything" },
@@ -218,7 +218,7 @@ describe("snapshots of the clusters", () => {
       () => (services.snapshot.nomad = Buffer.from("another")),
       /Nomad gave no snapshot: .*does not match the announced digest/,
     ],
-  ])("%s costs the backup of the data nothing, and is a warning", async (_what, arrange, expected) => {
+  ])("%s causes a warning, but does not fail the data backup", async (_what, arrange, expected) => {
     arrange();
     expect((await collect()).status).toBe(0);
     expect(folder.step("warnings")).toMatch(expected);
@@ -248,7 +248,7 @@ describe("snapshots of the clusters", () => {
     expect([manifest().cluster.vault.taken, folder.step("warnings") === ""]).toEqual([taken, taken]);
   });
 
-  test("a token that is not set is named", async () => {
+  test("names a token that is not set", async () => {
     await collect({}, { CONSUL_SNAPSHOT_TOKEN: "" });
     expect(manifest().cluster.consul).toEqual({
       taken: false,
@@ -288,12 +288,15 @@ test("property: an object that existed at any moment since the dump began is in 
   );
 });
 
-test.each(["", "a//b", "/a", "a/", ".", "a/../b", `a/${"x".repeat(256)}`, "a\0b"])("%j is no file's path", (key) =>
-  expect(unsafeKey(key)).toBeDefined(),
+test.each(["", "a//b", "/a", "a/", ".", "a/../b", `a/${"x".repeat(256)}`, "a\0b"])(
+  "%j is not a valid file path",
+  (key) => expect(unsafeKey(key)).toBeDefined(),
 );
-test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is", (key) => expect(unsafeKey(key)).toBeUndefined());
+test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is a valid file path", (key) =>
+  expect(unsafeKey(key)).toBeUndefined(),
+);
 
-test("a key is read as the store says that it wrote it", () => {
+test("decodes a key according to the listing's encoding type", () => {
   const page = (encoding: string, key: string) =>
     parsePage(
       `<ListVersionsResult>${encoding}<IsTruncated>false</IsTruncated><Version><Key>${key}</Key><LastModified>2026-01-01T00:00:00Z</LastModified><Size>1</Size><VersionId>1</VersionId><IsLatest>true</IsLatest></Version></ListVersionsResult>`,
@@ -302,14 +305,14 @@ test("a key is read as the store says that it wrote it", () => {
   expect(page("", "a+b%2B &amp;&#x27;&#252;")).toBe("a+b%2B &'ü");
 });
 
-test("an answer that is no list is refused", () => {
+test("refuses a response that is not a version listing", () => {
   expect(() => parsePage("<html>proxy</html>")).toThrow("invalid version listing");
   expect(() => parsePage("<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>")).toThrow(
     "without a continuation marker",
   );
 });
 
-test("planted: what the database's step left cannot be read, and the run fails at once instead of waiting for it", async () => {
+test("planted: an unreadable step file of the database task fails the run at once", async () => {
   rmSync(join(folder.data, "steps", "dumped"));
   mkdirSync(join(folder.data, "steps", "dumped"), { recursive: true });
   const { status, output } = await collect();

@@ -47,7 +47,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
       encoding: "utf8",
     });
 
-  test("a server on the copy has every row of the moment, and the facts say which moment", async () => {
+  test("a server started from the copy has every row as of the recorded recovery point", async () => {
     const result = dump();
     expect(result).toMatchObject({
       status: 0,
@@ -89,7 +89,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     }
   });
 
-  test("follows the plan: nothing between base backups, and the reserve that it names", () => {
+  test("follows the plan: copies nothing between base backups, and keeps the planned disk reserve", () => {
     folder.write("steps/plan", "backup=stream\nreserveMib=1\n");
     expect([dump({ AWAIT_PLAN: "yes" }).status, existsSync(join(folder.data, "postgres"))]).toEqual([0, false]);
     folder.write("steps/plan", "backup=base\nreserveMib=999999999\n");
@@ -99,7 +99,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     });
   });
 
-  test("the role copies, and reads no database; the others copy nothing", () => {
+  test("the backup role can take a base backup but read no database; other roles cannot take one", () => {
     expect(connect(BACKUP_ROLE, "backup-secret", "tv_goldviewfx")).toMatchObject({
       status: 2,
       stderr: expect.stringContaining("pg_hba.conf rejects connection"),
@@ -120,7 +120,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     ).toBe("f|f|f|t");
   });
 
-  test("roles may be set again, and a changed password holds", () => {
+  test("the roles script can run again, and applies a changed password", () => {
     server.roles({
       CONVEX_DB_PASSWORD: "convex secret's",
       APP_DB_PASSWORD: "app-secret",
@@ -149,7 +149,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     return { PATH: `${bin}:${POSTGRES_PATH}` };
   }
 
-  test("an older pg_basebackup is refused before it starts, with the way out", () => {
+  test("refuses an older pg_basebackup before starting it, and gives the fix", () => {
     const { status, stderr } = dump(instead("pg_basebackup", 'echo "pg_basebackup (PostgreSQL) 12.4 (Debian 12.4-1)"'));
     expect([status, stderr]).toEqual([
       1,
@@ -160,7 +160,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     expect(folder.step("dumped")).toBeUndefined();
   });
 
-  test("planted: a file that was damaged on its way fails the run, and no objects are copied for it", () => {
+  test("planted: a file corrupted in transit fails the run, and no objects are copied", () => {
     const { status, stderr } = dump(
       instead(
         "pg_verifybackup",
@@ -184,7 +184,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     expect([status, stderr]).toEqual([1, expect.stringContaining("the copy of Postgres is not what the server sent")]);
   });
 
-  test("planted: a disk that fills up while Postgres is copied ends the copy and takes it away; a full one begins none", () => {
+  test("planted: a disk that fills up aborts the copy and removes it; on a full disk no copy starts", () => {
     const counter = join(folder.root, "asked");
     const full = (after: number) =>
       instead(
@@ -203,7 +203,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     expect(dump(full(0)).stderr).toContain("not enough disk space for a copy of Postgres: only 0 MiB are free");
   });
 
-  test("a server that is not there, and a step that hangs, are said in words", () => {
+  test("explains an unreachable server and a step that hangs", () => {
     expect(dump({ POSTGRES_SERVER: `host=127.0.0.1 port=1 user=${BACKUP_ROLE}` }).stderr).toMatch(
       /does not respond to the backup's role.*: /,
     );

@@ -167,7 +167,7 @@ for (const [name, runtime] of [
     });
     afterAll(() => stage.remove());
 
-    test("mirrors uploads, copies and multipart uploads without listing, over the connections that it has", async () => {
+    test("mirrors uploads, copies and multipart uploads without listing, over its existing connections", async () => {
       const { minio, link } = stage;
       link.requests = [];
       await stage.put("a b+c%20/ü&?.bin", randomBytes(3 * 2 ** 20));
@@ -196,7 +196,7 @@ for (const [name, runtime] of [
     // The failure tests take seconds each, so they run on one runtime only: Bun, as in production, if it is installed.
     if (runtime !== (isInstalled(BUN) ? BUN : process.execPath)) return;
 
-    test("its key writes nowhere but to the marker's bucket", async () => {
+    test("its access key can write only to the marker's bucket", async () => {
       const { backup, url } = stage.minio;
       for (const method of ["PUT", "DELETE"])
         expect((await backup.fetch(`${url}/${FILES}/empty`, { method })).status).toBe(403);
@@ -216,7 +216,7 @@ for (const [name, runtime] of [
       ]);
     });
 
-    test("lists the buckets after a burst that it was too slow for", async () => {
+    test("lists the buckets after falling behind a burst of events", async () => {
       stage.program!.kill("SIGSTOP");
       for (let n = 0; n < SHORTEST_QUEUE; n += 1) await stage.put(`burst/${n}`);
       stage.link.requests = [];
@@ -225,7 +225,7 @@ for (const [name, runtime] of [
       expect(stage.link.requests).toContainEqual(expect.stringContaining("versions="));
     });
 
-    test("leaves a hung download for a new stream, whose predecessor is deleted meanwhile", async () => {
+    test("abandons a hung download when a new stream starts and the previous one is deleted", async () => {
       stage.link.hangAfter = /\/hung\?/;
       await stage.put("hung");
       const written = Date.now();
@@ -244,7 +244,7 @@ for (const [name, runtime] of [
       stage.written = Object.fromEntries(Object.entries(stage.written).filter(([path]) => kept.has(path)));
     });
 
-    test("does not advance while an object would eat into the disk's reserve", async () => {
+    test("does not advance while an object would use the disk reserve", async () => {
       await stage.stop();
       const until = stage.until();
       await stage.put("no-room");

@@ -53,7 +53,7 @@ describe("a batch", () => {
   test.each([
     [SHORTEST_QUEUE - 1, true],
     [SHORTEST_QUEUE, false],
-  ])("with %i events under way at once, complete is %s", (count, complete) => {
+  ])("with %i events in flight at once, complete is %s", (count, complete) => {
     publish(
       count,
       (n) => n,
@@ -63,7 +63,7 @@ describe("a batch", () => {
     expect(cut(2_000)?.complete).toBe(true);
   });
 
-  test("is incomplete when the queue filled up across the marker before", () => {
+  test("is incomplete when the queue filled up across the previous marker", () => {
     publish(
       SHORTEST_QUEUE - 2,
       (n) => n,
@@ -78,7 +78,7 @@ describe("a batch", () => {
     expect(cut(1_100)?.complete).toBe(false);
   });
 
-  test("is incomplete when it outgrew its memory", () => {
+  test("is incomplete when it exceeded its memory limit", () => {
     publish(
       LARGEST_BATCH + 1,
       (n) => n * 5,

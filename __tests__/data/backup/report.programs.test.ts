@@ -43,7 +43,7 @@ function stored(point = RECOVERY_POINT): void {
 }
 const nextRun = () => rmSync(folder.steps, { recursive: true });
 
-test("a success: recovery point, snapshot and size in the status, a sign of life, no alert", async () => {
+test("a success writes recovery point, snapshot and size to the status, and sends a heartbeat but no alert", async () => {
   stored();
   const { status: code, output } = await report();
   expect([code, output]).toEqual([0, expect.stringContaining(`stored as 6a1f0c22, recovery point ${RECOVERY_POINT}`)]);
@@ -102,7 +102,7 @@ describe("with a stream", () => {
   });
 });
 
-test("a failure: alerted once with its reason, the last success stays, no sign of life; then said to be over", async () => {
+test("a failure alerts once with its reason, keeps the last success and sends no heartbeat; the next success resolves it", async () => {
   stored();
   await report();
   const good = status()!;
@@ -136,14 +136,14 @@ test.each<[string, (folder: RunFolder) => void, RegExp]>([
   ["nothing was dumped", () => undefined, /log of the task database/],
   ["nothing was collected", (run) => dumped(run), /log of the task collect/],
   ["nothing was stored", (run) => (dumped(run), run.write("steps/collected", "x")), /log of the task restic/],
-])("a run that was ended before it could say why: %s", async (_what, arrange, expected) => {
+])("reports a run that was killed before it recorded a reason: %s", async (_what, arrange, expected) => {
   folder.write("steps/plan", "backup=base\n");
   arrange(folder);
   await report();
   expect(status()?.failure).toMatch(expected);
 });
 
-test("what a run lacks is alerted when it is new, and is in the status as long as it lasts", async () => {
+test("a warning alerts once, and stays in the status while it lasts", async () => {
   stored();
   folder.write("steps/warnings", "Consul gave no snapshot: it answered 500\n");
   await report();
@@ -157,7 +157,7 @@ test("what a run lacks is alerted when it is new, and is in the status as long a
   expect(status()).not.toHaveProperty("warning");
 });
 
-test("the second copy's recovery point moves only when a copy was made, and goes with the setting", async () => {
+test("the off-site recovery point advances only after a copy, and is removed when copies are disabled", async () => {
   stored();
   folder.write("steps/copied", baseRow("b1", RECOVERY_POINT));
   await report({ copies: true });
@@ -173,7 +173,7 @@ test("the second copy's recovery point moves only when a copy was made, and goes
   expect(status()).not.toHaveProperty("copied");
 });
 
-test("a check moves the time of the last sound check; one that found damage does not", async () => {
+test("only a check that finds no damage updates the time of the last successful check", async () => {
   stored();
   folder.write("steps/checked", "");
   await report();
@@ -187,14 +187,14 @@ test("a check moves the time of the last sound check; one that found damage does
   expect(status()).toMatchObject({ checked, warning: expect.stringContaining("the repository is damaged") });
 });
 
-test("two that write at once lose nothing", async () => {
+test("two concurrent reports lose no update", async () => {
   stored();
   services.conflicts = 1;
   await report();
   expect(status()).toMatchObject({ other: "1", snapshot: "6a1f0c22" });
 });
 
-describe("another repository than before", () => {
+describe("a changed repository", () => {
   const other = () => folder.write("steps/repository", "b2".repeat(32));
   const again = async (changes: Partial<Settings> = {}, arrange: () => unknown = () => undefined) => {
     folder.remove();
@@ -209,7 +209,7 @@ describe("another repository than before", () => {
     await report();
   });
 
-  test("planted: a disk that is not mounted is a failure, in every run until it is mounted again", async () => {
+  test("planted: an unmounted disk fails every run until it is mounted again", async () => {
     for (let n = 0; n < 2; n++) await again();
     expect(status()).toMatchObject({
       repository: REPOSITORY,
@@ -223,7 +223,7 @@ describe("another repository than before", () => {
     expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical", "info"]);
   });
 
-  test("one that an operator accepts counts, and is the one to compare with", async () => {
+  test("succeeds once an operator accepts it, and becomes the expected repository", async () => {
     await again();
     await again({}, () => folder.write("steps/accepted", ""));
     await again();
@@ -232,7 +232,7 @@ describe("another repository than before", () => {
   });
 
   test.each([true, false])(
-    "each node has its own: a run on the data node and the return are no failures (status of this release: %s)",
+    "is tracked per node, so a run on the data node and the move back do not fail (status of this release: %s)",
     async (current) => {
       if (!current) for (const item of ["repositories", "node"]) delete services.variable!.Items[item];
       await again({}, () => folder.write("steps/node", "server-1"));
@@ -247,12 +247,12 @@ describe("another repository than before", () => {
     },
   );
 
-  test("where the data moved to another node, the backups did too", async () => {
+  test("is expected after the data has moved to another node", async () => {
     await again({ dataNode: "server-2", backupNode: "server-1" }, () => folder.write("steps/node", "server-1"));
     expect([status()?.repository, services.alerts]).toEqual(["b2".repeat(32), []]);
   });
 
-  test("planted: a status of before this was compared, and a repository that was just made", async () => {
+  test("planted: a newly created repository fails even if the status predates repository ids", async () => {
     delete services.variable!.Items.repository;
     delete services.variable!.Items.repositories;
     delete services.variable!.Items.dataNode;
@@ -265,7 +265,7 @@ describe("another repository than before", () => {
   });
 });
 
-test("planted: an alert that is not taken the first time is sent again", async () => {
+test("planted: an alert whose first delivery is rejected is sent again", async () => {
   services.refusedAlerts = 1;
   folder.write("steps/failed", "database: it is gone\n");
   expect((await report()).output).toContain(

@@ -35,7 +35,7 @@ describeUnless(resticMissing(), "the repository", () => {
   const restic = (repository: string, ...args: string[]) => task.restic(repository, ...args);
   const snapshots = (repository: string) => task.snapshots(repository);
 
-  test("is made where there is none, holds every part of a run, and is checked on the first day only", () => {
+  test("is created if missing, holds every part of a run, and is checked on the first day only", () => {
     expect(store()).toMatchObject({ status: 0, stdout: expect.stringContaining("creating an empty one") });
     expect(JSON.parse(folder.step("stored")!)).toMatchObject({
       message_type: "summary",
@@ -58,7 +58,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(folder.step("checked")).toBeUndefined();
   });
 
-  test("keeps what it is told to keep", () => {
+  test("keeps snapshots according to the retention settings", () => {
     for (const content of ["one", "two", "three", "four"]) {
       fill(content);
       expect(store().status).toBe(0);
@@ -69,12 +69,12 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(readdirSync(join(task.volume, "manifests")).sort()).toEqual(kept.map(({ id }) => `${id}.json`).sort());
   });
 
-  test("a task that is started again after it stored does not store twice", () => {
+  test("a task that restarts after storing its backup does not store it twice", () => {
     expect([store().status, store().status]).toEqual([0, 0]);
     expect(snapshots(local())).toHaveLength(1);
   });
 
-  test("a key that was rotated takes the place of the one before it, here and in S3, and what was stored stays", async () => {
+  test("a rotated key replaces the previous one, locally and in S3, and existing snapshots remain", async () => {
     expect(store(s3()).status).toBe(0);
     nextRun();
     const before = join(folder.root, "key-before");
@@ -108,7 +108,7 @@ describeUnless(resticMissing(), "the repository", () => {
     });
   });
 
-  test("a key that is rendered anew during a run does not disturb that run", () => {
+  test("a key that is re-rendered during a run does not affect that run", () => {
     const bin = join(folder.root, "bin");
     const real = spawnSync("sh", ["-c", "command -v restic"], { encoding: "utf8" }).stdout.trim();
     mkdirSync(bin);
@@ -121,7 +121,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(readdirSync(folder.root).filter((name) => name.startsWith("key."))).toEqual([]);
   });
 
-  test("planted: a wrong key stores nothing and says which key it is", () => {
+  test("planted: a wrong key stores nothing, and the error identifies the key", () => {
     expect(store().status).toBe(0);
     nextRun();
     writeFileSync(join(folder.root, "key"), "another key\n");
@@ -135,7 +135,7 @@ describeUnless(resticMissing(), "the repository", () => {
   });
 
   test.each(["postgres", "objects", "objects.jsonl", "cluster", "manifest.json"])(
-    "planted: without %s, which restic would pass over, nothing is stored",
+    "planted: nothing is stored without %s, which restic would skip",
     (part) => {
       rmSync(join(folder.data, part), { recursive: true });
       expect(store()).toMatchObject({
@@ -164,7 +164,7 @@ describeUnless(resticMissing(), "the repository", () => {
       .sort((a, b) => statSync(b).size - statSync(a).size)[0];
   }
 
-  test("planted: damage stays known until that part is sound again, and until then nothing is taken away, here or in S3", () => {
+  test("planted: damage stays recorded until that part passes a check, and blocks pruning locally and in S3", () => {
     fill(randomBytes(2 ** 18).toString("base64"));
     expect(store(s3()).status).toBe(0);
     const file = largestPack();
@@ -231,7 +231,7 @@ describeUnless(resticMissing(), "the repository", () => {
     return { PATH: `${bin}:${process.env.PATH}` };
   }
 
-  test("planted: a run whose interval is over before the check keeps to two minutes, and what hangs is ended and said", () => {
+  test("planted: a run past its interval limits the check to two minutes, and reports a check that times out", () => {
     expect(store({ ...hanging("check"), RUN_SECONDS: "-100000" }).status).toBe(0);
     expect([folder.step("stored"), folder.step("checked"), folder.step("check-failed"), onVolume("damaged")]).toEqual([
       expect.stringContaining("snapshot_id"),
@@ -244,7 +244,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(seconds).toBeLessThanOrEqual(120);
   });
 
-  test("planted: the lock of a run that was killed while it freed space does not stop the next; a live run is waited for", async () => {
+  test("planted: the stale lock of a run killed while pruning does not block the next run, which does wait for a live one", async () => {
     expect(store().status).toBe(0);
     nextRun();
     fill("two");
@@ -276,7 +276,7 @@ describeUnless(resticMissing(), "the repository", () => {
     }
   });
 
-  test("planted: a volume below its reserve stores nothing, and says what to do", () => {
+  test("planted: a volume below its reserve stores nothing, and the error gives the fix", () => {
     const bin = join(folder.root, "bin");
     mkdirSync(bin);
     writeFileSync(join(bin, "df"), "#!/bin/sh\necho Filesystem\necho /dev/sda 100 99 1023 99% /backups\n", {
@@ -289,7 +289,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(folder.step("stored")).toBeUndefined();
   });
 
-  test("planted: another repository than before is named by its id; that it is meant so is asked for once", () => {
+  test("planted: a changed repository is recorded by its id, and the operator's acceptance applies once", () => {
     expect(store().status).toBe(0);
     const first = folder.step("repository");
     expect(first).toMatch(/^[0-9a-f]{64}\n$/);
@@ -307,7 +307,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(folder.step("accepted")).toBeUndefined();
   });
 
-  test("a second copy is made, alike, and follows", () => {
+  test("creates a matching off-site copy, and keeps it up to date", () => {
     expect(store(s3())).toMatchObject({ status: 0 });
     expect([folder.step("copied"), folder.step("copy-failed")]).toEqual([
       expect.stringContaining(" base run-1 "),
@@ -333,7 +333,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(snapshots(copyAt()).map(({ tags }) => tags[1])).toEqual(["run:run-1", "run:run-2"]);
   });
 
-  test("a second copy that fails costs the run nothing, and is written down", () => {
+  test("a failed off-site copy is recorded, but does not fail the run", () => {
     expect(store({ ...s3(), BACKUP_S3_SECRET_KEY: "" }).status).toBe(0);
     expect([folder.step("copied"), folder.step("copy-failed")]).toEqual([
       undefined,

@@ -110,7 +110,7 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     expect([existsSync(join(receiver.folder, "base")), files("wal").length]).toEqual([false, 4]);
   });
 
-  test("the last seconds of a lost data node reach S3 before a base is attempted, and the folder goes only then", async () => {
+  test("the last seconds of a lost data node reach S3 before a base is attempted, and only then is the folder removed", async () => {
     receiver = new ReceiverDouble(task.volume);
     run();
     await receiver.stop();

@@ -58,7 +58,7 @@ test.each([
   "2026-01-01T00:00:00Z",
   "2026-12-31T01:02:03.5+05:30",
   "2026-03-01T22:00:00-08:00",
-])("reads the time %s", (time) => {
+])("parses the time %s", (time) => {
   expect(Number(table([{ name: "a", time, tags: ["gvfx"] }])[0].split(" ")[1])).toBe(Date.parse(time) / 1000);
 });
 
@@ -81,7 +81,7 @@ test("keeps the base whose range contains the start of keepWal", () => {
   ]);
 });
 
-test("older bases stay by day and by week, without their streams", () => {
+test("keeps older bases by day and by week, without their streams", () => {
   expect(kept(days(16), { keepWal: DAY, keepDaily: 3, keepWeekly: 3 })).toEqual(["d15", "d15+", "d14", "d13", "d6"]);
 });
 
@@ -107,11 +107,11 @@ test("the empty database of a rebuilt platform does not replace the day's backup
   expect(kept([base("real", 0), ...empty], { keepDaily: 1 })).toEqual(["e3", "e2", "real"]);
 });
 
-test("a base stays while a stream's folder names it", () => {
+test("keeps a base while a stream's folder refers to it", () => {
   expect(kept(days(4), { keepWal: DAY, live: "d0 " })).toEqual(["d3", "d3+", "d0", "d0+"]);
 });
 
-test("the newest base always stays, and so does a snapshot that the operator has tagged, with its base", () => {
+test("always keeps the newest base, and an operator-tagged snapshot with its base", () => {
   const pinned = { ...stream("d0", 2 * HOUR, "pinned"), tags: [...stream("d0", 2 * HOUR).tags, "keep"] };
   const all = [legacy("audit", 0, "keep"), ...days(2), pinned, base("last", 5 * DAY)];
   expect(kept(all, { keepLast: 0, keepWal: 0 })).toEqual(["last", "d0", "audit", "pinned"]);

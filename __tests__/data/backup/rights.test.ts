@@ -41,7 +41,7 @@ describe("in MinIO", () => {
   const bucket = "arn:aws:s3:::convex-files";
   const object = `${bucket}/key`;
 
-  test("Convex writes, reads and deletes objects, and no version of one", () => {
+  test("Convex can write, read and delete objects, but cannot delete their versions", () => {
     for (const action of ["s3:PutObject", "s3:GetObject", "s3:DeleteObject", "s3:AbortMultipartUpload"])
       expect([action, may(CONVEX_POLICY, action, object)]).toEqual([action, true]);
     expect(may(CONVEX_POLICY, "s3:DeleteObjectVersion", object)).toBe(false);
@@ -55,7 +55,7 @@ describe("in MinIO", () => {
     expect(may(CONVEX_POLICY, "s3:GetObject", "arn:aws:s3:::another/key")).toBe(false);
   });
 
-  test("planted: without the denial, or with every action of S3, versions could be deleted", () => {
+  test("planted: without the Deny statement, or with all S3 actions allowed, versions could be deleted", () => {
     expect(
       may(
         { Statement: CONVEX_POLICY.Statement.filter(({ Effect }) => Effect === "Allow") },
@@ -77,7 +77,7 @@ describe("in MinIO", () => {
       expect([action, may(BACKUP_POLICY, action, object)]).toEqual([action, false]);
   });
 
-  test("what was deleted goes after the retention time, in days; what is current never does", () => {
+  test("deleted objects expire after the retention time, in days; current objects never expire", () => {
     expect(lifecycle(Duration.days(30)).Rules).toEqual([
       {
         ID: "gvfx-retention",
@@ -89,7 +89,7 @@ describe("in MinIO", () => {
     ]);
   });
 
-  test("every bucket is versioned and has the rule before anybody gets a key, and no key is in an argument", () => {
+  test("every bucket has versioning and the lifecycle rule before any access key is created, and no key appears in an argument", () => {
     const root = mkdtempSync(join(tmpdir(), "gvfx-buckets-"));
     try {
       mkdirSync(join(root, "bin"));
@@ -134,7 +134,7 @@ describe("in MinIO", () => {
 });
 
 describe("in Nomad and Vault", () => {
-  test("the job writes its status and takes Nomad's snapshot, the guardian reads the status; bound to the job", () => {
+  test("job-bound policies let the backup write its status and take Nomad's snapshot, and the guardian read the status", () => {
     expect(backupJobRules("gvfx")).toEqual({
       namespace: { gvfx: { variables: { path: { [BACKUP_STATUS_VARIABLE]: { capabilities: ["read", "write"] } } } } },
       operator: { capabilities: ["snapshot-save"] },
@@ -151,7 +151,7 @@ describe("in Nomad and Vault", () => {
     ).toEqual(["namespace", "operator"]);
   });
 
-  test("Vault's snapshot is the backup's alone, and only where the environment permits it", () => {
+  test("only the backup may take Vault's snapshot, and only if the environment permits it", () => {
     const paths = (job: (typeof JOBS)[keyof typeof JOBS], raftSnapshots: boolean) =>
       Object.keys(jobRules("gvfx", job, { raftSnapshots }).path);
     for (const key of JOB_KEYS) {
@@ -174,7 +174,7 @@ describe("in Nomad and Vault", () => {
   });
 });
 
-test("every step reads the root-only files of earlier steps: the backend's image, which has its own user, runs as root there", () => {
+test("the backend's image runs as root instead of its own user, so every step can read the root-only files of earlier steps", () => {
   const { tasks } = backupJob(production, UNPINNED_IMAGES).group;
   expect(
     tasks.filter(({ image }) => image.startsWith(production.images.backend)).map(({ name, user }) => [name, user]),

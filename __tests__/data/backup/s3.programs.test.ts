@@ -109,7 +109,7 @@ describeUnless(missing(), "the second copy in S3", () => {
       },
     });
 
-  test("is made, follows, and gives back what was stored when the node with the first one is gone", () => {
+  test("is created, stays up to date, and restores the data after the node with the local repository is lost", () => {
     for (const content of ["one", "two"]) {
       const { status, stdout, stderr } = store(content);
       expect({ status, failed: folder.step("copy-failed"), copied: folder.step("copied"), stderr }).toEqual({
@@ -126,7 +126,7 @@ describeUnless(missing(), "the second copy in S3", () => {
     expect(fromS3("check", "--read-data").status).toBe(0);
   }, 120_000);
 
-  test("planted: with a key that S3 refuses the run counts, and says that there is no second copy", () => {
+  test("planted: if S3 refuses the key, the run succeeds and reports the missing off-site copy", () => {
     const began = Date.now();
     const { status } = store("three", { BACKUP_S3_SECRET_KEY: "not-the-secret", STEP_SECONDS: "3600" });
     // The task fails within seconds on an idle machine. By itself, restic would retry for 15 minutes.

@@ -142,7 +142,7 @@ describe("a broken chain", () => {
     expect(world.alerts).toEqual(["critical", "critical"]);
   });
 
-  test("is not a stream that ended as expected", async () => {
+  test("is not reported for a stream that ended as expected", async () => {
     write(`a/${STREAM_FILES.ended}`, "restored");
     await supervisor.alertBreak();
     expect(world.alerts).toEqual([]);
@@ -152,7 +152,7 @@ describe("a broken chain", () => {
 describe("the lag", () => {
   const tick = () => supervisor.alertLag();
 
-  test.each([undefined, "nomad"] as const)("pages once above maxLag, and once it is over (down: %s)", async (down) => {
+  test.each([undefined, "nomad"] as const)("pages once above maxLag, and once on recovery (down: %s)", async (down) => {
     world.down = down;
     mark();
     await until(120, 20, tick);

@@ -131,7 +131,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       receiver.setFreeSpace(3_000);
     }, "after-pause"));
 
-  test("frozen, it blocks neither writes nor checkpoints and pg_wal stays bounded; then the chain is broken", async () => {
+  test("a frozen receiver blocks neither writes nor checkpoints, and pg_wal stays bounded, which breaks the chain", async () => {
     const ended = await expectNewStream(async () => {
       // The following calls block the event loop, so the proxy accepts no new connections either.
       receiver.hangConnections();

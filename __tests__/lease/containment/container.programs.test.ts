@@ -31,15 +31,15 @@ const CONTAINER_LAYOUTS = [
   ...(INIT ? [{ place: "under an init", under: [...IN_NEW_NAMESPACE, INIT, "--"] }] : []),
 ];
 
-describeOnLinux("containment of a container", "root", () => {
-  if (!INIT) test.skip("under an init (skipped: neither tini nor docker-init is here)", () => undefined);
+describeOnLinux("containment in a container", "root", () => {
+  if (!INIT) test.skip("under an init (skipped: neither tini nor docker-init is installed)", () => undefined);
 
   describeEachRuntime((runtime) => {
     describe.each(CONTAINER_LAYOUTS)("$place", ({ under }) => {
       test.each([
         ["detached", detachingFamily],
         ["forking", forkingFamily],
-      ] as const)("killAll ends %s children, and says so when they are dead", async (_, family) => {
+      ] as const)("killAll kills %s children, and resolves once they are dead", async (_, family) => {
         const { command, count } = family(folder);
         const w = wrapper({ runtime, under, command: [command] }).send("start");
         await w.waitForProcesses(count);
@@ -52,7 +52,7 @@ describeOnLinux("containment of a container", "root", () => {
       test.each([
         ["detached", detachingFamily],
         ["forking", forkingFamily],
-      ] as const)("killed itself, it takes %s children with it", async (_, family) => {
+      ] as const)("killing the wrapper also kills %s children", async (_, family) => {
         const { command, count } = family(folder);
         const w = wrapper({ runtime, under, command: [command] }).send("start");
         await w.waitForProcesses(count);
@@ -71,7 +71,7 @@ describeOnLinux("containment of a container", "root", () => {
         expect(w.livePids()).toEqual([]);
       });
 
-      test("signals reach the command, and its end is passed on", async () => {
+      test("forwards signals to the command, and reports its exit", async () => {
         const heeds = folder.script("heeds", "trap 'exit 3' TERM\nsleep 1000 & wait");
         const w = wrapper({ runtime, under, command: [heeds] }).send("start");
         await w.waitForProcesses(2);
@@ -80,7 +80,7 @@ describeOnLinux("containment of a container", "root", () => {
         expect(await killed.waitForMessage("exited")).toMatchObject({ exited: 138 });
       });
 
-      test("starts again after everything is dead", async () => {
+      test("can start again after all processes are dead", async () => {
         const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
         await w.waitForProcesses(1);
         await w.send("kill").waitForMessage("dead");
@@ -95,7 +95,7 @@ describeOnLinux("containment of a container", "root", () => {
 
   const runtime = process.execPath;
 
-  test("refuses a command that is not there", async () => {
+  test("refuses a command that does not exist", async () => {
     const w = wrapper({ runtime, under: IN_NEW_NAMESPACE, command: ["no-such-program"] }).send("start");
     expect((await w.waitForMessage("refused")).refused).toMatch(
       /^no-such-program cannot be started: no executable file of that name in PATH \(/,
@@ -108,7 +108,7 @@ describeOnLinux("containment of a container", "root", () => {
     expect((await w.waitForMessage("refused")).refused).toMatch(/Nothing is started.*init = true/s);
   });
 
-  test("refuses where PID 1 would outlive us", async () => {
+  test("refuses a namespace whose PID 1 would outlive the wrapper", async () => {
     const w = wrapper({ runtime, under: [...IN_NEW_NAMESPACE, "sh", "-c", '"$@"; exit $?', "sh"], command: ["true"] });
     expect((await w.waitForMessage("problem")).problem).toContain(
       "PID 1 is sh and our parent is PID 1: the worker could outlive this program",
@@ -128,7 +128,7 @@ describeOnLinux("containment of a container", "root", () => {
     await w.send("start", "kill").waitForMessage("dead");
     return w.livePids().includes(stranger);
   }
-  test("leaves alone who was there before: the namespace is not ours", async () => {
+  test("spares processes that were in the namespace before the wrapper", async () => {
     expect(await sparesExistingProcess(REAL_BUNDLE)).toBe(true);
     expect(
       await sparesExistingProcess(
@@ -148,7 +148,7 @@ describeOnLinux("containment of a container", "root", () => {
     await w.send("kill").waitForMessage("dead");
     return w.livePids().length === 0;
   }
-  test("planted: killing the command alone leaves what it detached", async () => {
+  test("planted: killing only the command leaves its detached processes alive", async () => {
     expect(await killsAll(REAL_BUNDLE)).toBe(true);
     expect(
       await killsAll(
@@ -161,7 +161,7 @@ describeOnLinux("containment of a container", "root", () => {
     ).toBe(false);
   });
 
-  test("planted: taking zombies for alive never comes to an end", async () => {
+  test("planted: counting zombies as alive makes killAll hang", async () => {
     const w = wrapper({
       runtime,
       bundle: folder.bundleWithDefects("containment-processes.ts", [

@@ -46,7 +46,7 @@ afterEach(() => {
 test.each([
   ["stop", 7],
   ["kill", 137],
-])("after a %s nothing is alive, not even what left the group", async (order, code) => {
+])("after a %s no process is alive, including those that left the group", async (order, code) => {
   holder.stdin!.write(order);
   expect(await once(holder, "exit")).toEqual([code, null]);
   expect(pids.filter(isAlive)).toEqual([]);

@@ -38,7 +38,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       test.each([
         ["detached", detachingFamily],
         ["forking", forkingFamily],
-      ] as const)("killAll ends %s children, and says so when they are dead", async (_, family) => {
+      ] as const)("killAll kills %s children, and resolves once they are dead", async (_, family) => {
         const { command, count } = family(folder);
         const w = wrapper({ runtime, under, command: [command] }).send("start");
         await w.waitForProcesses(count + CONTAINMENT_PROCESS_COUNT);
@@ -51,7 +51,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       test.each([
         ["detached", detachingFamily],
         ["forking", forkingFamily],
-      ] as const)("killed itself, it takes %s children with it", async (_, family) => {
+      ] as const)("killing the wrapper also kills %s children", async (_, family) => {
         const { command, count } = family(folder);
         const w = wrapper({ runtime, under, command: [command] }).send("start");
         await w.waitForProcesses(count + CONTAINMENT_PROCESS_COUNT);
@@ -63,7 +63,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         expect(ms).toBeLessThan(DEAD_WITHIN_MS);
       });
 
-      test("killed at any moment of a start, it leaves nothing", async () => {
+      test("killing the wrapper at any moment of a start leaves no process", async () => {
         const outlived = async (delay: number) => {
           const command = signalIgnoringScript(folder);
           const w = wrapper({ runtime, under, command: [command] });
@@ -80,14 +80,14 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
           expect((await Promise.all(delays.map(outlived))).filter((delay) => delay !== false)).toEqual([]);
       });
 
-      test("when the command ends, what it left ends too, and its code is passed on", async () => {
+      test("when the command exits, its remaining processes are killed, and its exit code is reported", async () => {
         const { command } = detachingFamily(folder);
         const w = wrapper({ runtime, under, command: ["sh", "-c", `${command} & sleep 0.3; exit 7`] }).send("start");
         expect(await w.waitForMessage("exited")).toMatchObject({ exited: 7 });
         expect(w.livePids()).toEqual([]);
       });
 
-      test("when a process between the wrapper and the command is killed, the command ends, and the wrapper says so", async () => {
+      test("killing a process between the wrapper and the command kills the command, and the wrapper reports it", async () => {
         for (const between of [0, 1]) {
           const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
           await w.waitForProcesses(1 + CONTAINMENT_PROCESS_COUNT);
@@ -99,7 +99,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         }
       });
 
-      test("signals reach the command at the PID that is told, also when it handles none", async () => {
+      test("signals reach the command at the reported PID, even if it has no handlers", async () => {
         const heeds = folder.script("heeds", "trap 'exit 3' TERM\nsleep 1000 & wait");
         const w = wrapper({ runtime, under, command: [heeds] }).send("start");
         await w.waitForProcesses(2 + CONTAINMENT_PROCESS_COUNT);
@@ -112,12 +112,12 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         expect(end).toMatchObject({ exited: 143 });
       });
 
-      test("a signal that comes before the command is there is kept for it", async () => {
+      test("a signal that arrives before the command has started is delivered later", async () => {
         const w = wrapper({ runtime, under, command: ["sleep", "1000"] }).send("start", "SIGTERM");
         expect(await w.waitForMessage("exited")).toMatchObject({ exited: 143 });
       });
 
-      test("starts again after everything is dead, and not before", async () => {
+      test("can start again only after all processes are dead", async () => {
         const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
         await w.waitForProcesses(1 + CONTAINMENT_PROCESS_COUNT);
         expect((await w.send("start").waitForMessage("refused")).refused).toMatch(/processes are still alive/);
@@ -139,7 +139,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       await w.waitForProcesses(count);
       return (await w.killAndMeasure(SURVIVAL_THRESHOLD_MS)).left.length === 0;
     }
-    test("planted: without either of the two death signals, the worker lives on", async () => {
+    test("planted: without either of the two parent-death signals, the worker survives", async () => {
       expect(await workerDiesWithWrapper(REAL_BUNDLE)).toBe(true);
       expect(
         await workerDiesWithWrapper(
@@ -166,7 +166,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       await until(() => w.livePids().length > 0, "setpriv is starting");
       return !(await w.isOutlivedBy(command));
     }
-    test("the gate stays shut when the wrapper dies before the death signals are set", async () => {
+    test("the command does not start if the wrapper dies before the parent-death signals are set", async () => {
       expect(await preventsLateStart(REAL_BUNDLE)).toBe(true);
       expect(
         await preventsLateStart(
@@ -179,7 +179,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       ).toBe(false);
     });
 
-    test("refuses a command that is not there", async () => {
+    test("refuses a command that does not exist", async () => {
       const w = wrapper({ runtime, under, command: ["no-such-program"] }).send("start");
       expect((await w.waitForMessage("refused")).refused).toMatch(
         /^no-such-program cannot be started: no executable file of that name in PATH \(/,
@@ -191,13 +191,13 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
 describeOnLinux("containment on a host", "root", () => {
   const runtime = process.execPath;
 
-  test("the command may become another user, and dies with the wrapper all the same", async () => {
+  test("a command that switches user still dies with the wrapper", async () => {
     const w = wrapper({ runtime, command: [...AS_NOBODY, detachingFamily(folder).command] }).send("start");
     await w.waitForProcesses(detachingFamily(folder).count + CONTAINMENT_PROCESS_COUNT);
     expect((await w.killAndMeasure(DEAD_WITHIN_MS)).left).toEqual([]);
   });
 
-  test("planted: a command in place of the namespace's first process loses its death signal with its user", async () => {
+  test("planted: a command that runs as the namespace's PID 1 loses its parent-death signal when it switches user", async () => {
     const bundle = folder.bundleWithDefects("containment-host.ts", [
       '{ "$@" </dev/null 2>&9 9>&-; } 9>&2 2>/dev/null; exit $?',
       'exec "$@" </dev/null',

@@ -22,7 +22,7 @@ const stat = (name: string, state: string, threads: number) =>
   `4711 (${name}) ${state} 42 4711 4711 0 -1 4194304 1 2 3 4 5 6 7 8 20 0 ${threads} 0 987654 1000 10 18446744073709551615\n`;
 
 describe("a process in /proc", () => {
-  it("is read with any characters in its name", () => {
+  it("is parsed with any characters in its name", () => {
     expect(parseStat(stat("sh) Z 1 (", "S", 3))).toEqual({
       pid: 4711,
       name: "sh) Z 1 (",
@@ -48,7 +48,7 @@ describe("a process in /proc", () => {
     expect(isAlive(parseStat(stat("bun", state, threads)))).toBe(alive);
   });
 
-  it("is named with its PID, and many are counted", () => {
+  it("is described with its PID, and a long list is summarized by a count", () => {
     const list = [1, 2, 3, 4, 5, 6, 7].map((pid) => ({ ...parseStat(stat("sleep", "S", 1)), pid }));
     expect(formatProcesses(list.slice(0, 2))).toBe("1 sleep, 2 sleep");
     expect(formatProcesses(list)).toBe("1 sleep, 2 sleep, 3 sleep, 4 sleep, 5 sleep and 2 more");
@@ -68,7 +68,7 @@ describe("a command", () => {
     expect(findProgram("package.json", ".")).toBeUndefined();
   });
 
-  it("is refused when it is not there, and says where it was looked for", () => {
+  it("is refused if it is not found, and the error lists the searched paths", () => {
     expect(() => resolveCommand(["no-such"], { PATH: "/nowhere" })).toThrow(
       "no-such cannot be started: no executable file of that name in PATH (/nowhere)",
     );
@@ -83,7 +83,7 @@ describe("a command", () => {
     [7, null, 7],
     [null, "SIGTERM", 143],
     [null, "SIGKILL", 137],
-  ])("that ends with code %s, signal %s, ended with %i", (code, signal, result) => {
+  ])("that exits with code %s and signal %s has exit status %i", (code, signal, result) => {
     expect(shellExitCode(code, signal)).toBe(result);
   });
 });
@@ -103,7 +103,7 @@ describe("a PID namespace", () => {
   };
   const has = (text: string) => `case "$*" in *${text}*) true;; *) false;; esac`;
 
-  it("is root's without a user namespace, with a /proc of its own", () => {
+  it("for root has its own /proc, and no user namespace", () => {
     expect(host("true", true).unshare?.slice(1)).toEqual([
       "--pdeathsig",
       "KILL",
@@ -119,7 +119,7 @@ describe("a PID namespace", () => {
     ]);
   });
 
-  it("goes without a /proc of its own where that cannot be mounted, and with a user namespace where it must", () => {
+  it("omits its own /proc if that cannot be mounted, and uses a user namespace if required", () => {
     const unmounted = host(`! ${has("--mount-proc")}`, true).unshare ?? [];
     expect(unmounted).not.toContain("--user");
     expect(unmounted.slice(-2)).toEqual(["--kill-child=KILL", "--"]);
@@ -135,7 +135,7 @@ describe("a PID namespace", () => {
     ["kernel.apparmor_restrict_unprivileged_userns", "1", "0"],
     ["kernel.unprivileged_userns_clone", "0", "1"],
     ["user.max_user_namespaces", "0", "15000"],
-  ])("that %s forbids is refused, and the fix is said", (name, is, allow) => {
+  ])("that %s forbids is refused with the fix", (name, is, allow) => {
     const { problem, unshare } = host("false", false, { [name]: is });
     expect(unshare).toBeUndefined();
     expect(problem).toContain(
@@ -147,13 +147,13 @@ describe("a PID namespace", () => {
     expect(problem).not.toContain("seccomp");
   });
 
-  it("that something else forbids is refused with what usually helps", () => {
+  it("that is forbidden for an unknown reason is refused with the usual fixes", () => {
     expect(host("false", true, { "user.max_user_namespaces": "96365" }).problem).toMatch(
       /use util-linux .*\n.*--security-opt seccomp=unconfined$/,
     );
   });
 
-  it("is refused without its tools", () => {
+  it("is refused if the required tools are missing", () => {
     expect(
       findUnshareCommand({ root: true, tool: (name) => (name === "unshare" ? undefined : name), read: () => undefined })
         .problem,

@@ -25,7 +25,7 @@ function cluster() {
   return { timeline, consul, ask, session, acquire, holder };
 }
 
-test("a session ends at twice its TTL after the last renewal, and its lock is kept back for the lock-delay", () => {
+test("a session expires at twice its TTL after the last renewal, and its lock is unavailable during the lock-delay", () => {
   const { timeline, ask, session, acquire, holder } = cluster();
   const first = session();
   expect(acquire(first)).toBe(200);
@@ -55,7 +55,7 @@ test.each([
     200,
   ],
   ["deleted with its key", (c: ReturnType<typeof cluster>) => c.consul.deleteKey(), 200],
-] as const)("a lock that was %s: another that asks at once", (_, end, expected) => {
+] as const)("an immediate acquisition by another session, after the lock was %s", (_, end, expected) => {
   const c = cluster();
   const held = c.session();
   c.acquire(held);
@@ -64,7 +64,7 @@ test.each([
   expect(c.acquire(c.session())).toBe(expected);
 });
 
-test("the lock is taken only while the owner key is as it was seen", () => {
+test("the lock is granted only if the owner key is unchanged since it was read", () => {
   const { consul, session, acquire } = cluster();
   const asking = session();
   consul.setOwner("legacy");
@@ -73,7 +73,7 @@ test("the lock is taken only while the owner key is as it was seen", () => {
   expect(acquire("no session", 1)).toBe(409);
 });
 
-test("a new leader counts sessions anew; the deposed one answers renewals without effect, and nothing else", () => {
+test("a new leader restarts session TTLs; the deposed leader answers only renewals, which have no effect", () => {
   const { timeline, consul, ask, session, acquire, holder } = cluster();
   const held = session();
   acquire(held);
@@ -88,6 +88,6 @@ test("a new leader counts sessions anew; the deposed one answers renewals withou
   expect(holder()).toBeNull();
 });
 
-test("a planted defect whose text is not in the protocol is an error, and does not pass as found", () => {
+test("a planted defect whose text is not in the protocol throws, instead of counting as detected", () => {
   expect(() => loadProtocol({ text: "no such text", by: "" })).toThrow('"no such text" is 0 times in protocol.ts');
 });

@@ -14,14 +14,14 @@ function machine(boot = true) {
   return { clock, passes: (ms: number) => (monotonic += ms), sleeps: (ms: number) => (suspended += ms) };
 }
 
-test("counts what passes, as the monotonic clock does", () => {
+test("advances with the monotonic clock", () => {
   const { clock, passes } = machine();
   expect(clock()).toBe(0);
   passes(1_234.5);
   expect(clock()).toBeCloseTo(1_234.5);
 });
 
-test("counts a suspend, in which the monotonic clock stands still", () => {
+test("counts a suspend, during which the monotonic clock stops", () => {
   const { clock, passes, sleeps } = machine();
   passes(1_000);
   clock();
@@ -30,7 +30,7 @@ test("counts a suspend, in which the monotonic clock stands still", () => {
   expect(clock()).toBeLessThanOrEqual(61_010);
 });
 
-test("the coarse clock's steps do not add up: however often it is asked, it runs as time does", () => {
+test("does not accumulate the coarse clock's rounding, however often it is read", () => {
   const { clock, passes } = machine();
   for (let i = 0; i < 100_000; i += 1) {
     passes(1);
@@ -40,7 +40,7 @@ test("the coarse clock's steps do not add up: however often it is asked, it runs
   expect(clock()).toBeLessThanOrEqual(100_010);
 });
 
-test("never goes back", () => {
+test("never runs backwards", () => {
   const { clock, passes, sleeps } = machine();
   let before = clock();
   for (let i = 0; i < 2_000; i += 1) {
@@ -52,13 +52,13 @@ test("never goes back", () => {
   }
 });
 
-test("where the system does not tell the time since boot, the monotonic clock serves alone", () => {
+test("uses only the monotonic clock if the time since boot is unavailable", () => {
   const { clock, passes } = machine(false);
   passes(500);
   expect(clock()).toBe(500);
 });
 
-test("without /proc, a leap of the wall clock counts as a suspend, even after the clock was set back", () => {
+test("without /proc, a forward jump of the wall clock counts as a suspend, even after the clock was set back", () => {
   let [monotonic, wall] = [5_000, 1_700_000_000_000];
   const clock = suspendAwareClock({
     monotonic: () => monotonic,

@@ -25,7 +25,7 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
 
   const runsOf = (name: string) => testbed.runs().filter((run) => run.name === name);
 
-  describeOnLinux("the lease's program", "user namespaces", () => {
+  describeOnLinux("the lease program", "user namespaces", () => {
     describeEachRuntime((runtime) => {
       const start = (name: string, settings = {}): Wrapper =>
         testbed.wrapper({ runtime, endpoints: [consul], name, settings });
@@ -36,7 +36,7 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
           60_000,
         );
 
-      test("takes the lease, hands it over without a delay, and leaves no session behind", async () => {
+      test("acquires the lease, hands it over without a delay, and leaves no session behind", async () => {
         const a = start("a");
         await waitForWorker("a");
         expect((await consul.readLease())?.Session).toBe(
@@ -61,7 +61,7 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
         expect(await consul.json<unknown[]>("GET", "/v1/session/list")).toEqual([]);
       });
 
-      test("a session that is destroyed ends the worker, and the lock-delay keeps everybody waiting", async () => {
+      test("destroying the session stops the worker, and all contenders wait for the lock-delay", async () => {
         const a = start("a", { timing: { ...FAST_TIMING, lockDelayMs: 4_000 } });
         await waitForWorker("a");
         const { Session } = (await consul.readLease()) ?? {};
@@ -75,7 +75,7 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
         expect(a.output).toContain("due to lock delay");
       });
 
-      test("a token without rights, or of nobody, does not cost the lease: only a read that says so does", async () => {
+      test("keeps the lease while its token is unknown or lacks permissions, since no read shows the lease as lost", async () => {
         const a = start("a", { timing: TIMING });
         await waitForWorker("a");
         const before = await consul.createToken(LEASE_RULES);
@@ -93,7 +93,7 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
         expect(a.output).not.toContain(before);
       });
 
-      test("an owner that changes is seen within a renewal", async () => {
+      test("detects an owner change within one renewal", async () => {
         const a = start("a");
         await waitForWorker("a");
         await consul.request("PUT", `/v1/kv/${OWNER_KEY}`, "legacy");

@@ -50,7 +50,7 @@ async function acquireLease(leaseClient: ReturnType<typeof client>["leaseClient"
   return session;
 }
 
-test("a lease's whole life", async () => {
+test("a lease's full lifecycle", async () => {
   const { leaseClient, lines } = client();
   expect(await leaseClient.perform({ type: "observe" })).toEqual({
     type: "observed",
@@ -80,7 +80,7 @@ test("a lease's whole life", async () => {
   expect(lines).toEqual([]);
 });
 
-test("the request for the lease may be repeated: who holds it, gets it", async () => {
+test("acquiring the lease again succeeds for its holder", async () => {
   const { leaseClient } = client();
   const session = await acquireLease(leaseClient);
   expect(await leaseClient.perform({ type: "acquire", session, ownerIndex: 11 })).toEqual({
@@ -89,7 +89,7 @@ test("the request for the lease may be repeated: who holds it, gets it", async (
   });
 });
 
-test("a renewal counts from before it was sent, however late its answer", async () => {
+test("a renewal counts from before it was sent, however late the response", async () => {
   const { leaseClient } = client();
   const session = await acquireLease(leaseClient);
   agent.fault = ({ path }) => (path.includes("renew") ? { delayMs: 200 } : undefined);
@@ -99,7 +99,7 @@ test("a renewal counts from before it was sent, however late its answer", async 
   expect(performance.now() - before).toBeGreaterThan(190);
 });
 
-test("planted: a renewal that counts from its answer is seen", async () => {
+test("planted: a renewal that counts from its response is detected", async () => {
   const { leaseClient } = client({
     modules: loadWithDefect({
       module: "consul.ts",
@@ -126,7 +126,7 @@ describe("a renewal is", () => {
     expect(await leaseClient.perform({ type: "renew", session })).toEqual({ type: "renew-lost", session });
   });
 
-  test("lost when another session holds the lease, though this one lives", async () => {
+  test("lost when another session holds the lease, although this session is still valid", async () => {
     const { leaseClient } = client();
     const session = await acquireLease(leaseClient);
     consul.delete(LEASE_KEY);
@@ -142,7 +142,7 @@ describe("a renewal is", () => {
     ["a 403", () => ({ status: 403, body: "ACL not found" })],
     ["an answer that is none", () => ({ status: 200, body: "<html>" })],
     ["a 400", () => ({ status: 400 })],
-  ])("failed, not lost, after %s, to either of its two requests", async (_, fault) => {
+  ])("failed, not lost, after %s in either of its two requests", async (_, fault) => {
     const { leaseClient } = client();
     const session = await acquireLease(leaseClient);
     for (const half of ["renew", "txn"]) {
@@ -158,14 +158,14 @@ describe("a renewal is", () => {
     expect(await leaseClient.perform({ type: "renew", session })).toMatchObject({ type: "renewed" });
   });
 
-  test("failed, not lost, when a server that lags says 404 and the lease is still ours", async () => {
+  test("failed, not lost, when a lagging server returns 404 and the session still holds the lease", async () => {
     const { leaseClient } = client();
     const session = await acquireLease(leaseClient);
     agent.fault = ({ path }) => (path.includes("renew") ? { status: 404, body: "Session id not found" } : undefined);
     expect(await leaseClient.perform({ type: "renew", session })).toEqual({ type: "renew-failed", session });
   });
 
-  test("failed, not lost, when the token may no longer read: Consul then leaves the keys out", async () => {
+  test("failed, not lost, when the token loses read access and Consul omits the keys", async () => {
     const { leaseClient, lines } = client();
     const session = await acquireLease(leaseClient);
     agent.fault = ({ path }) =>
@@ -174,7 +174,7 @@ describe("a renewal is", () => {
     expect(lines).toEqual([expect.objectContaining({ level: "error", event: "consul-refuses" })]);
   });
 
-  test("planted: keys that were left out and taken for empty would be a lost lease", async () => {
+  test("planted: treating omitted keys as empty would report a lost lease", async () => {
     const { leaseClient } = client({
       modules: loadWithDefect({
         module: "consul.ts",
@@ -189,7 +189,7 @@ describe("a renewal is", () => {
   });
 });
 
-describe("the request for the lease is", () => {
+describe("an acquisition is", () => {
   test.each<[string, () => void]>([
     ["the owner key was written since it was read", () => consul.set(OWNER_KEY, "nomad")],
     [
@@ -211,7 +211,7 @@ describe("the request for the lease is", () => {
     });
   });
 
-  test("failed, and explained, when the token may not take it: Consul says so within a 409", async () => {
+  test("failed, with an explanation, when Consul's 409 response says that the token lacks permission", async () => {
     const { leaseClient, lines } = client();
     const { session } = expectType("session-created", await leaseClient.perform({ type: "create-session" }));
     consul.tokensWithoutRights.add("token-of-the-test");
@@ -230,7 +230,7 @@ describe("the request for the lease is", () => {
     ]);
   });
 
-  test("failed when nobody knows what became of it", async () => {
+  test("failed when no response arrives", async () => {
     const { leaseClient } = client();
     const { session } = expectType("session-created", await leaseClient.perform({ type: "create-session" }));
     agent.fault = () => "silent";
@@ -242,7 +242,7 @@ describe("the request for the lease is", () => {
   });
 });
 
-test("giving back what is not held is done; one that nobody answered is not", async () => {
+test("releasing a lock that is not held succeeds, but a release or destroy without a usable response fails", async () => {
   const { leaseClient } = client();
   const { session } = expectType("session-created", await leaseClient.perform({ type: "create-session" }));
   expect(await leaseClient.perform({ type: "release", session })).toEqual({ type: "released", session });
@@ -251,7 +251,7 @@ test("giving back what is not held is done; one that nobody answered is not", as
   expect(await leaseClient.perform({ type: "destroy", session })).toEqual({ type: "destroy-failed", session });
 });
 
-test("a node that Consul does not know makes no session, and the log says what to do", async () => {
+test("session creation fails for a node that Consul does not know, and the log gives the fix", async () => {
   const { leaseClient, lines } = client({ node: "elsewhere" });
   expect(await leaseClient.perform({ type: "create-session" })).toEqual({
     type: "session-failed",
@@ -261,7 +261,7 @@ test("a node that Consul does not know makes no session, and the log says what t
   expect(lines[0].fields.why).toContain("Missing node registration");
 });
 
-test("a token that was exchanged counts at the next request; while the file is being written, the one before serves", async () => {
+test("a replaced token applies from the next request, and the previous one is used while the file is being written", async () => {
   const { leaseClient, lines, secrets } = client();
   const session = await acquireLease(leaseClient);
   consul.tokens.clear();
@@ -277,7 +277,7 @@ test("a token that was exchanged counts at the next request; while the file is b
   expect([...secrets]).toEqual(["token-of-the-test", "token-of-tomorrow"]);
 });
 
-test("without any token nothing is sent, and the log says where one is missing", async () => {
+test("without a token no request is sent, and the log says where the token is expected", async () => {
   rmSync(tokenFile);
   const { leaseClient, lines } = client();
   expect(await leaseClient.perform({ type: "observe" })).toEqual({

@@ -34,7 +34,7 @@ const measureMs = async (work: Promise<unknown>) => {
   return performance.now() - start;
 };
 
-test("the agent is asked first, and alone while it answers", async () => {
+test("queries the agent first, and no other endpoint while it responds", async () => {
   const { client, lines } = endpoints();
   expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
   expect([agent.requests.length, server.requests.length, lines.length]).toEqual([1, 0, 0]);
@@ -47,7 +47,7 @@ test.each<[string, () => void | Promise<void>]>([
   ["answers 500", () => void (agent.fault = () => ({ status: 500, body: "No known Consul servers" }))],
   ["answers 429", () => void (agent.fault = () => ({ status: 429 }))],
   ["answers 403, as one does that does not know a new token yet", () => void (agent.fault = () => ({ status: 403 }))],
-])("an agent that %s is not waited for: the server answers at once", async (_, fail) => {
+])("fails over to the server at once from an agent that %s", async (_, fail) => {
   await fail();
   const { client } = endpoints();
   const ms = await measureMs(client.send(PATH, READ).then(({ status }) => expect(status).toBe(200)));
@@ -55,7 +55,7 @@ test.each<[string, () => void | Promise<void>]>([
   expect(server.requests).toHaveLength(1);
 });
 
-test("a silent agent costs 400 ms once, and not once a request", async () => {
+test("an unresponsive agent adds 400 ms once, not to every request", async () => {
   agent.fault = () => "silent";
   const { client, lines } = endpoints();
   const first = await measureMs(client.send(PATH, READ));
@@ -72,7 +72,7 @@ test("a silent agent costs 400 ms once, and not once a request", async () => {
   ]);
 });
 
-test("an agent that is well again is asked first again after ten seconds", async () => {
+test("a recovered agent is queried first again after ten seconds", async () => {
   let ahead = 0;
   const { client, lines } = endpoints({ now: () => performance.now() + ahead });
   agent.fault = () => ({ status: 500 });
@@ -86,7 +86,7 @@ test("an agent that is well again is asked first again after ten seconds", async
   expect(lines.at(-1)).toMatchObject({ level: "info", message: `Consul responds at ${agent.url} again` });
 });
 
-test("a slow agent's answer counts when it is there before the server's", async () => {
+test("uses a slow agent's response if it arrives before the server's", async () => {
   agent.fault = () => ({ delayMs: 600 });
   server.fault = () => "silent";
   const { client } = endpoints();
@@ -94,7 +94,7 @@ test("a slow agent's answer counts when it is there before the server's", async 
   expect(server.requests).toHaveLength(1);
 });
 
-test("when nobody answers it ends in time, and says what each one did", async () => {
+test("when no endpoint responds, fails in time and reports each endpoint's error", async () => {
   agent.fault = () => "silent";
   server.fault = () => ({ status: 500, body: "No cluster leader" });
   const { client } = endpoints();
@@ -107,14 +107,14 @@ test("when nobody answers it ends in time, and says what each one did", async ()
   expect(performance.now() - start).toBeLessThan(1_000);
 });
 
-test("when one refuses the token and the rest is gone, the refusal is told", async () => {
+test("reports the refusal when one endpoint refuses the token and the others are unreachable", async () => {
   agent.fault = () => ({ status: 403, body: "ACL not found" });
   await server.refuse();
   const { client } = endpoints();
   await expect(client.send(PATH, READ)).rejects.toMatchObject({ refused: { url: agent.url, status: 403 } });
 });
 
-test("404 and 409 are answers, and nobody else is asked", async () => {
+test("404 and 409 are valid responses, and cause no failover", async () => {
   const { client } = endpoints();
   for (const status of [404, 409]) {
     agent.fault = () => ({ status });
@@ -126,7 +126,7 @@ test("404 and 409 are answers, and nobody else is asked", async () => {
 describe("the connection", () => {
   const connections = () => new Set(agent.requests.map(({ connection }) => connection)).size;
 
-  test("is kept while all is well", async () => {
+  test("is reused while requests succeed", async () => {
     const { client } = endpoints();
     for (let i = 0; i < 5; i += 1) await client.send(PATH, READ);
     expect(connections()).toBe(1);
@@ -135,7 +135,7 @@ describe("the connection", () => {
   test.each<[string, Fault]>([
     ["a 500", { status: 500 }],
     ["a break", "break"],
-  ])("is a new one after %s", async (_, fault) => {
+  ])("is replaced after %s", async (_, fault) => {
     const { client } = endpoints({ urls: [agent.url] });
     await client.send(PATH, READ);
     agent.fault = () => (agent.requests.length < 4 ? fault : undefined);
@@ -146,7 +146,7 @@ describe("the connection", () => {
     expect(before.has(agent.requests[agent.requests.length - 1].connection)).toBe(false);
   });
 
-  test("that went silent holds up no request but its own, and none after that", async () => {
+  test("that stalls delays only its own request", async () => {
     const { client } = endpoints({ urls: [agent.url] });
     await client.send(PATH, READ);
     const [{ connection }] = agent.requests;
@@ -157,7 +157,7 @@ describe("the connection", () => {
     for (let i = 0; i < 3; i += 1) expect(await measureMs(client.send(PATH, READ))).toBeLessThan(350);
   });
 
-  test("that went silent while there is another endpoint costs 400 ms", async () => {
+  test("that stalls adds 400 ms if there is another endpoint", async () => {
     const { client } = endpoints();
     await client.send(PATH, READ);
     const [{ connection }] = agent.requests;
@@ -165,7 +165,7 @@ describe("the connection", () => {
     expect(await measureMs(client.send(PATH, READ))).toBeLessThan(900);
   });
 
-  test("that the other side closed meanwhile costs nothing: the same is asked by a new one", async () => {
+  test("that the peer has closed causes no failure: the request is retried on a new one", async () => {
     const { client, lines } = endpoints({ urls: [agent.url] });
     await client.send(PATH, READ);
     const [{ connection }] = agent.requests;
@@ -174,7 +174,7 @@ describe("the connection", () => {
     expect(lines).toEqual([]);
   });
 
-  test("planted: one that is kept after a failure would be used again", async () => {
+  test("planted: a connection that is kept after a failure would be reused", async () => {
     const { client } = endpoints({
       urls: [agent.url],
       modules: loadWithDefect({
@@ -191,7 +191,7 @@ describe("the connection", () => {
   });
 });
 
-test("one that is no longer needed is let go of", async () => {
+test("is closed when its response is no longer needed", async () => {
   agent.fault = () => "silent";
   const { client } = endpoints();
   await client.send(PATH, READ);
@@ -199,7 +199,7 @@ test("one that is no longer needed is let go of", async () => {
   expect(agent.requests[0].connection.destroyed).toBe(true);
 });
 
-test("planted: without asking the next one while the first is silent, the request is lost", async () => {
+test("planted: without trying the next endpoint while the first is unresponsive, the request fails", async () => {
   const defect = loadWithDefect({
     module: "consul-endpoints.ts",
     text: "const HEDGE_DELAY_MS = 400;",

@@ -41,7 +41,7 @@ afterEach(async () => {
   await consul.close();
 });
 
-describeOnLinux("the lease's program among faults", "user namespaces", () => {
+describeOnLinux("the lease program under faults", "user namespaces", () => {
   describeEachRuntime((runtime) => {
     async function running(options: Partial<WrapperOptions> = {}): Promise<Wrapper> {
       const w = testbed.wrapper({ runtime, endpoints: [agent, server], ...options });
@@ -103,7 +103,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         expect(w.output).toContain(said);
       });
 
-      test("when the agent is restarted, and it is asked again afterwards", async () => {
+      test("when the agent restarts, and the agent is used again afterwards", async () => {
         const w = await running();
         await agent.refuse();
         await pause(500);
@@ -122,7 +122,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         expect(w.lines.map(({ event }) => event)).toEqual(expect.arrayContaining(["consul-fails", "consul-answers"]));
       });
 
-      test("when the token is refused and the file has a new one in time; no log shows either", async () => {
+      test("when the token is refused and replaced in time; neither token is logged", async () => {
         const w = await running();
         consul.tokens.clear();
         consul.tokens.add("token-of-tomorrow");
@@ -136,7 +136,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         expect(w.output).not.toMatch(/token-of/);
       });
 
-      test("when the token loses its rights and gets them back in time, though Consul then answers as if there were no key", async () => {
+      test("when the token loses its permissions and regains them in time, although Consul omits the keys meanwhile", async () => {
         const w = await running();
         consul.tokensWithoutRights.add("token-of-the-test");
         await pause(1_000);
@@ -168,7 +168,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
           () => [agent, server].forEach((endpoint) => (endpoint.fault = () => ({ delayMs: 5_000 }))),
         ],
         ["the token is refused", () => void consul.tokens.clear()],
-      ])("when %s; it is asked to end first, and the program goes on", async (_, fail) => {
+      ])("when %s; it is first signalled to stop, and the lease program keeps running", async (_, fail) => {
         const w = await running({ command: testbed.worker("", "trap '' TERM") });
         const ran = await measureRunAfterFault(w, async () => void (await fail()));
         expect(ran).toBeLessThan(FAST_TIMING.killAfterMs + SLACK_MS);
@@ -176,7 +176,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         expect(JSON.parse((await w.get("/healthz")).text)).toMatchObject({ status: "ok" });
       });
 
-      test("when the key is deleted: at once, since nothing holds back the next one", async () => {
+      test("when the key is deleted: at once, since no lock-delay holds back the next worker", async () => {
         const w = await running();
         const ran = await measureRunAfterFault(w, () => consul.delete(LEASE_KEY));
         expect(ran).toBeLessThan(FAST_TIMING.renewEveryMs + SLACK_MS);
@@ -190,7 +190,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
       });
     });
 
-    test("after a cut that outlasted the deadline, and not the session, the worker runs again within a second or so", async () => {
+    test("after a partition that outlasts the deadline but not the session, the worker restarts within about a second", async () => {
       const w = await running();
       for (const endpoint of [agent, server]) endpoint.fault = () => "silent";
       await w.waitForPhase("standby");
@@ -206,7 +206,7 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
       expect(testbed.assertSequentialRuns()).toEqual(["a", "a"]);
     });
 
-    describe("nobody reads the log any more", () => {
+    describe("when the log's reader hangs", () => {
       /**
        * Makes Consul fail while the log's pipe is full, and returns the milliseconds for which the worker kept running.
        */
@@ -231,13 +231,13 @@ describeOnLinux("the lease's program among faults", "user namespaces", () => {
         return last - cut;
       }
 
-      test("the deadline is kept all the same", async () => {
+      test("the deadline is still met", async () => {
         const ran = await measureRunWithFullLog();
         expect(ran).toBeGreaterThan(1_000);
         expect(ran).toBeLessThan(FAST_TIMING.killAfterMs + SLACK_MS);
       });
 
-      test("planted: a program that waits for the log's reader does not keep it", async () => {
+      test("planted: a program that blocks on the log's reader misses the deadline", async () => {
         expect(
           await measureRunWithFullLog(plantDefect("this.kind = descriptorKind(fd);", 'this.kind = "other";')),
         ).toBeGreaterThan(PAST_DEADLINE_MS);

@@ -85,14 +85,14 @@ describeWithBun("the fence", "user namespaces", () => {
     /** Returns the PIDs below the lease program, so that they can be stopped and resumed separately from it. */
     const descendants = (w: Wrapper) => w.processTree().filter((pid) => pid !== w.pid);
 
-    test("is armed before the worker's first line", async () => {
+    test("is armed before the worker's code runs", async () => {
       const w = await running();
       expect(await state(w)).toMatchObject({ phase: "active", fence: "armed" });
       expect((await w.get("/metrics")).text).toContain("gvfx_worker_lease_fence_armed 1\n");
       expect(w.line("fence-armed")).toBeDefined();
     });
 
-    test("a machine that stood still past the lease wakes no worker, though the lease program sleeps on; then one runs again", async () => {
+    test("keeps a worker frozen past its deadline from resuming while the lease program is still stopped; a new worker starts later", async () => {
       const w = await running();
       const frozenAt = readUptimeMs();
       signalAll([w.pid, ...descendants(w)], "SIGSTOP");
@@ -110,7 +110,7 @@ describeWithBun("the fence", "user namespaces", () => {
       expect(w.process.exitCode).toBeNull();
     });
 
-    test("planted: without it the worker that wakes first goes on", async () => {
+    test("planted: without it, a worker that resumes before the lease program keeps running", async () => {
       const w = await running({ settings: { fence: "none" } });
       const frozenAt = readUptimeMs();
       signalAll([w.pid, ...descendants(w)], "SIGSTOP");
@@ -122,7 +122,7 @@ describeWithBun("the fence", "user namespaces", () => {
       );
     });
 
-    test("planted: a timer that a stopped program's clock would keep waiting is found out", async () => {
+    test("planted: a timer on a clock that stops with the process is detected", async () => {
       const w = await running({ program: plantDefect("CLOCK_BOOTTIME = 7", "CLOCK_BOOTTIME = 2") });
       // The planted clock, CLOCK_PROCESS_CPUTIME_ID, does not advance while the process is stopped.
       const frozenAt = readUptimeMs();
@@ -135,7 +135,7 @@ describeWithBun("the fence", "user namespaces", () => {
       );
     });
 
-    test("a lease program that hangs alone loses its worker at the deadline, to the tick", async () => {
+    test("kills the worker within a tick of the deadline when only the lease program hangs", async () => {
       const w = await running();
       await pause(FAST_TIMING.renewEveryMs * 2);
       const hungAt = readUptimeMs();
@@ -148,7 +148,7 @@ describeWithBun("the fence", "user namespaces", () => {
       );
     });
 
-    test("a worker that computes for longer than a lease lasts is not ended", async () => {
+    test("does not kill a worker that computes for longer than the lease lasts", async () => {
       const w = await running({
         command: bunWorker(
           `const end = performance.now() + ${FAST_TIMING.killAfterMs * 2}; while (performance.now() < end); tick();`,
@@ -160,7 +160,7 @@ describeWithBun("the fence", "user namespaces", () => {
       expect(w.phases()).toEqual(["acquiring", "active"]);
     });
 
-    test("code and signals pass through, and what the worker starts knows nothing of it", async () => {
+    test("passes exit codes and signals through, and is not inherited by the worker's children", async () => {
       const seen = join(testbed.path, "seen");
       const w = await running({
         command: bunWorker(`
@@ -185,12 +185,12 @@ describeWithBun("the fence", "user namespaces", () => {
       expect(await w.ended).toBe(7);
     });
 
-    test("a worker that ends by itself ends the program with its code", async () => {
+    test("a worker that exits by itself ends the program with its exit code", async () => {
       const w = await running({ command: bunWorker("setTimeout(() => process.exit(3), 300);") });
       expect(await w.ended).toBe(3);
     });
 
-    test("a worker that does not load it is not left to run", async () => {
+    test("a worker that does not load the fence is killed", async () => {
       const w = testbed.wrapper({
         runtime,
         endpoints: [agent],

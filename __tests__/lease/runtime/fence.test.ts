@@ -11,13 +11,13 @@ afterEach(() => jest.useRealTimers());
 
 const FENCED = { fenced: true };
 
-test("the worker's kernel is told the deadline at the start, counted from before the session was asked for", async () => {
+test("the fence gets its first deadline at the worker's start, counted from before the session was requested", async () => {
   const { startUntilActive, actions } = createLoopFixture(program, FENCED);
   await startUntilActive();
   expect(actions).toEqual(['start bun worker.ts {"A":"1","FENCE":"1"}', "fence at 9000"]);
 });
 
-test("a renewal moves the deadline on, and one that fails does not", async () => {
+test("a successful renewal extends the deadline, and a failed one does not", async () => {
   const { startUntilActive, advance, actions, answers } = createLoopFixture(program, FENCED);
   await startUntilActive();
   await advance(2_000);
@@ -27,7 +27,7 @@ test("a renewal moves the deadline on, and one that fails does not", async () =>
   expect(actions.slice(4)).toEqual([]);
 });
 
-test("planted: a deadline that counts from the answer is told too late", async () => {
+test("planted: a deadline that counts from the response is too late", async () => {
   const late = async (modules: Program) => {
     const { startUntilActive, advance, actions, answers } = createLoopFixture(modules, FENCED);
     await startUntilActive();
@@ -47,7 +47,7 @@ test("planted: a deadline that counts from the answer is told too late", async (
   ).toBe("fence at 10000");
 });
 
-test("what the kernel ended past the deadline is not the worker's own end: the program stands by", async () => {
+test("a SIGKILL after the deadline is attributed to the fence, and the program returns to standby", async () => {
   const { startUntilActive, advance, suspend, exitWorker, exits, loop, answers } = createLoopFixture(program, FENCED);
   await startUntilActive();
   await advance(1_000);
@@ -59,7 +59,7 @@ test("what the kernel ended past the deadline is not the worker's own end: the p
   expect(loop.state).toMatchObject({ phase: "standby", reason: "the lease is held by session s9" });
 });
 
-test("a SIGKILL before the deadline, as by the kernel for want of memory, is", async () => {
+test("a SIGKILL before the deadline, such as an out-of-memory kill, counts as the worker's own exit", async () => {
   const { startUntilActive, advance, exitWorker, exits } = createLoopFixture(program, FENCED);
   await startUntilActive();
   await advance(1_000);
@@ -68,7 +68,7 @@ test("a SIGKILL before the deadline, as by the kernel for want of memory, is", a
   expect(exits).toEqual([137]);
 });
 
-test("a worker whose fence is not armed is killed, and the program ends with 126", async () => {
+test("a worker whose fence is not armed is killed, and the program exits with 126", async () => {
   const { startUntilActive, unarmed, advance, actions, exits, lines, loop } = createLoopFixture(program, FENCED);
   await startUntilActive();
   await unarmed("its fence was not armed");
@@ -109,7 +109,7 @@ function createFence({
   };
 }
 
-test("deadlines are the kernel's time since boot, never earlier than said", () => {
+test("deadlines are sent as time since boot, and never rounded down", () => {
   jest.useFakeTimers();
   const { fence, started, writtenDeadlines, at } = createFence();
   fence.guard(started, 9_500.2, () => undefined);
@@ -118,7 +118,7 @@ test("deadlines are the kernel's time since boot, never earlier than said", () =
   expect(writtenDeadlines).toEqual(["1009021\n", "1009020\n"]);
 });
 
-test("it is armed once the worker says so, and nobody is told that it is not", async () => {
+test("counts as armed once the worker confirms it, and no failure is reported", async () => {
   jest.useFakeTimers();
   const unarmed: string[] = [];
   const { fence, started, sendFromWorker, lines } = createFence();
@@ -130,7 +130,7 @@ test("it is armed once the worker says so, and nobody is told that it is not", a
   expect([fence.state, unarmed, lines.map(({ event }) => event)]).toEqual(["armed", [], ["fence-armed"]]);
 });
 
-test("without a word within 30 s it is told that the worker has none; an ended worker needs none", async () => {
+test("is reported as unarmed without a confirmation within 30 s, unless the worker has exited", async () => {
   jest.useFakeTimers();
   const unarmed: string[] = [];
   const first = createFence();
@@ -147,7 +147,7 @@ test("without a word within 30 s it is told that the worker has none; an ended w
   expect([second.fence.state, unarmed.length]).toEqual(["none", 1]);
 });
 
-test("Bun's own options stay beside it", () => {
+test("keeps existing BUN_OPTIONS when it adds the preload", () => {
   const { fence } = createFence();
   expect(fence.environment({ A: "1", BUN_OPTIONS: "--smol" })).toEqual({
     A: "1",
@@ -168,7 +168,7 @@ test.each([
     },
     /Mount \/proc/,
   ],
-])("where there can be none that is said: %j", (parts, why) => {
+])("reports why a fence is unavailable: %j", (parts, why) => {
   expect(createFence(parts).fence.problem()).toMatch(why);
   expect(createFence().fence.problem()).toBeUndefined();
 });

@@ -32,7 +32,7 @@ const gaps = () =>
     .map((run, i) => run.first - testbed.runs()[i].last);
 const runsOf = (name: string) => testbed.runs().filter((run) => run.name === name);
 
-describeOnLinux("two of the lease's programs", "user namespaces", () => {
+describeOnLinux("two lease programs", "user namespaces", () => {
   describeEachRuntime((runtime) => {
     /** Starts two lease programs, and waits until `a` is active and `b` is in standby. */
     async function pair({ command }: { command?: string[] } = {}): Promise<{ a: Wrapper; b: Wrapper }> {
@@ -66,7 +66,7 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       expect(gaps()[0]).toBeLessThan(HAND_OVER_MS);
     });
 
-    test("a change of the owner hands over to the other side and back, and both programs go on", async () => {
+    test("an owner change hands over to the other side and back, and both programs keep running", async () => {
       const nomad = testbed.wrapper({ runtime, endpoints: [agent], name: "nomad" });
       const legacy = testbed.wrapper({ runtime, endpoints: [agent], name: "legacy", settings: { owner: "legacy" } });
       await waitForWorker("nomad");
@@ -79,7 +79,7 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       for (const { process } of [nomad, legacy]) expect(process.exitCode).toBeNull();
     });
 
-    test("an owner that is neither stops both", async () => {
+    test("an owner that matches neither program stops both workers", async () => {
       const { a, b } = await pair();
       consul.set(OWNER_KEY, "nobody");
       await a.waitForPhase("standby");
@@ -91,7 +91,7 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       });
     });
 
-    test("killed with -9 it takes its worker with it, and the other one takes over once the session and the lock-delay are over", async () => {
+    test("SIGKILL of the holder also kills its worker, and the standby takes over after session expiry and the lock-delay", async () => {
       const { a } = await pair({ command: testbed.worker("", "trap '' TERM HUP") });
       const killed = readUptimeMs();
       a.signal("SIGKILL");
@@ -103,7 +103,7 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       expect(gaps()[0]).toBeLessThan(TAKE_OVER_MS + HAND_OVER_MS);
     });
 
-    test("cut off from Consul it is dead before the other one starts", async () => {
+    test("the worker of a holder that is cut off from Consul is dead before the other worker starts", async () => {
       const server = await consul.listen();
       const a = testbed.wrapper({
         runtime,
@@ -119,7 +119,7 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
     });
 
-    test("the key is deleted, which leaves no lock-delay: two for the time until the next renewal at most, which no lease can know earlier", async () => {
+    test("deleting the key causes no lock-delay, so two workers may overlap, but only until the next renewal", async () => {
       await pair();
       consul.delete(LEASE_KEY);
       await until(
@@ -130,7 +130,7 @@ describeOnLinux("two of the lease's programs", "user namespaces", () => {
       expect(first.last - second.first).toBeLessThan(FAST_TIMING.renewEveryMs + 250);
     });
 
-    test("paused past its lease and resumed, it kills its worker before anything else; meanwhile the other one runs", async () => {
+    test("a holder that resumes after its lease expired kills its worker first, while the other worker runs", async () => {
       const { a } = await pair();
       const family = a.processTree();
       signalAll(family, "SIGSTOP");

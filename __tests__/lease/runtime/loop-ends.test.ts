@@ -3,7 +3,7 @@ import { flushPromises, createLoopFixture } from "./loop-fixture";
 
 afterEach(() => jest.useRealTimers());
 
-test("an ordered stop drains, gives back, ends the session, and passes the worker's code on", async () => {
+test("a requested stop drains the worker, releases the lease, destroys the session, and returns the worker's exit code", async () => {
   const { startUntilActive, exitWorker, actions, requests, exits, loop } = createLoopFixture();
   await startUntilActive();
   loop.dispatch({ type: "stop", signal: "SIGINT" });
@@ -15,7 +15,7 @@ test("an ordered stop drains, gives back, ends the session, and passes the worke
   expect(loop.counts.kill).toBe(0);
 });
 
-test("a worker that ignores the stop is killed when its grace is over", async () => {
+test("a worker that ignores the stop is killed after its grace period", async () => {
   const { startUntilActive, advance, actions, exits, loop } = createLoopFixture();
   await startUntilActive();
   loop.dispatch({ type: "stop", signal: "SIGTERM" });
@@ -28,7 +28,7 @@ test("a worker that ignores the stop is killed when its grace is over", async ()
   expect(loop.counts.kill).toBe(1);
 });
 
-test("a worker that ends by itself ends the program, with what it left behind killed first", async () => {
+test("a worker that exits by itself ends the program, after its remaining processes are killed", async () => {
   const { startUntilActive, exitWorker, actions, exits, requests } = createLoopFixture();
   await startUntilActive();
   await exitWorker(3);
@@ -37,7 +37,7 @@ test("a worker that ends by itself ends the program, with what it left behind ki
   expect(exits).toEqual([3]);
 });
 
-test("a worker that cannot be started gives the lease back and ends the program with 126", async () => {
+test("if the worker cannot be started, the program releases the lease and exits with 126", async () => {
   const { loop, containment, exits, requests, lines } = createLoopFixture();
   containment.start = () => {
     throw new Error("bun cannot be started: no executable file of that name in PATH");
@@ -83,7 +83,7 @@ test.each<[string, (s: ReturnType<typeof createLoopFixture>) => void]>([
       answers.renew = ({ session }) => ({ type: "renew-lost", session });
     },
   ],
-])("when %s, everything is killed before the program ends with 70", async (_, spoil) => {
+])("when %s, all processes are killed before the program exits with 70", async (_, spoil) => {
   const s = createLoopFixture();
   await s.startUntilActive();
   spoil(s);
@@ -97,7 +97,7 @@ test.each<[string, (s: ReturnType<typeof createLoopFixture>) => void]>([
   expect(s.loop.health().ok).toBe(false);
 });
 
-test("a kill that never ends does not keep the program: its own end ends the rest", async () => {
+test("a kill that hangs does not block the program's exit, which kills the remaining processes", async () => {
   const s = createLoopFixture();
   await s.startUntilActive();
   s.containment.killAll = () => new Promise(() => undefined);
@@ -108,7 +108,7 @@ test("a kill that never ends does not keep the program: its own end ends the res
   expect(s.exits).toEqual([70]);
 });
 
-test("a signal of the worker's own is passed on while one runs; a failure to pass it harms nobody", async () => {
+test("forwards the worker's signals while it runs, and tolerates a failure to forward one", async () => {
   const { loop, startUntilActive, actions, containment, exits } = createLoopFixture();
   loop.forwardSignal("SIGHUP");
   expect(actions).toEqual([]);

@@ -4,7 +4,7 @@ import { createLoopFixture } from "./loop-fixture";
 
 afterEach(() => jest.useRealTimers());
 
-test("takes the lease, starts the worker with its environment, and renews every second", async () => {
+test("acquires the lease, starts the worker with its environment, and renews every second", async () => {
   const { startUntilActive, advance, actions, requests, loop } = createLoopFixture();
   await startUntilActive();
   expect(actions).toEqual(['start bun worker.ts {"A":"1"}']);
@@ -14,7 +14,7 @@ test("takes the lease, starts the worker with its environment, and renews every 
   expect(loop.counts).toMatchObject({ acquired: 1, start: 1, renewed: 6, kill: 0 });
 });
 
-test("in standby the log says what it waits for, each time that changes", async () => {
+test("in standby, logs what it is waiting for whenever that changes", async () => {
   const { loop, advance, answers, lines } = createLoopFixture();
   const told = () => lines.filter(({ event }) => event === "phase").map(({ message }) => message);
   answers.observe = () => ({ type: "observed", owner: "legacy", ownerIndex: 7, holder: null });
@@ -31,7 +31,7 @@ test("in standby the log says what it waits for, each time that changes", async 
   ]);
 });
 
-test("in standby it wakes once a second; with a lease it looks at the deadline ten times", async () => {
+test("ticks once a second in standby, and ten times a second while it holds the lease", async () => {
   const { loop, advance, answers } = createLoopFixture();
   let ticks = 0;
   const { dispatch } = loop;
@@ -55,7 +55,7 @@ test("in standby it wakes once a second; with a lease it looks at the deadline t
   expect(ticks).toBeLessThanOrEqual(11);
 });
 
-test("without an answer it asks the worker to end after 8 s and kills after 9 s, to the tick; then it stands by", async () => {
+test("without a response, signals the worker to stop after exactly 8 s, kills it after 9 s, and returns to standby", async () => {
   const { startUntilActive, advance, actions, answers, loop, lines, exits } = createLoopFixture();
   await startUntilActive();
   answers.renew = () => undefined;
@@ -79,7 +79,7 @@ test("without an answer it asks the worker to end after 8 s and kills after 9 s,
   ]);
 });
 
-test("a machine that slept through the deadline kills with the first thing that wakes it, though that is a late yes", async () => {
+test("after a suspend past the deadline, kills the worker on the first event, even if that is a late successful renewal", async () => {
   const { startUntilActive, advance, suspend, actions, answers, loop } = createLoopFixture();
   await startUntilActive();
   answers.renew = () => undefined;
@@ -89,7 +89,7 @@ test("a machine that slept through the deadline kills with the first thing that 
   expect(actions.slice(1)).toEqual(["kill"]);
 });
 
-test("planted: with a clock that is not asked after each event, the late yes would let the worker run on", async () => {
+test("planted: without reading the clock after each event, the late renewal would keep the worker running", async () => {
   const defect = loadWithDefect({
     module: "protocol.ts",
     text: "if (sinceRenewalMs >= timing.killAfterMs) kill(",
@@ -103,7 +103,7 @@ test("planted: with a clock that is not asked after each event, the late yes wou
   expect(actions.slice(1)).not.toContain("kill");
 });
 
-test("an owner that changes stops the worker, not the program; when it changes back the worker is started again", async () => {
+test("an owner change stops the worker but not the program, and changing back restarts the worker", async () => {
   const { startUntilActive, advance, exitWorker, actions, answers, exits, loop } = createLoopFixture();
   await startUntilActive();
   const mine = answers.renew;
@@ -122,7 +122,7 @@ test("an owner that changes stops the worker, not the program; when it changes b
   expect(loop.counts).toMatchObject({ acquired: 2, start: 2 });
 });
 
-test("a lease that could not be given back is given back as soon as Consul answers again", async () => {
+test("retries a failed release as soon as Consul responds again", async () => {
   const { startUntilActive, advance, answers, requests, loop } = createLoopFixture();
   await startUntilActive();
   answers.renew = () => undefined;
@@ -148,7 +148,7 @@ test("a lease that could not be given back is given back as soon as Consul answe
   expect(loop.state).toMatchObject({ phase: "active", session: "s2" });
 });
 
-test("a standby that looks at the lease every eight seconds is as healthy between two looks", async () => {
+test("a standby that polls every eight seconds stays healthy between polls", async () => {
   const { loop, advance, answers } = createLoopFixture();
   Object.assign(loop.settings.timing, { renewEveryMs: 8_000 });
   answers.observe = () => ({ type: "observed", owner: "legacy", ownerIndex: 7, holder: null });
@@ -157,7 +157,7 @@ test("a standby that looks at the lease every eight seconds is as healthy betwee
   expect(loop.health()).toEqual({ ok: true, detail: "standby" });
 });
 
-test("healthy in standby and active, ill when the loop stands still or a kill hangs", async () => {
+test("is healthy in standby and while active, and unhealthy when the loop stalls or a kill hangs", async () => {
   const { loop, startUntilActive, suspend, advance, containment } = createLoopFixture();
   expect(loop.health()).toEqual({ ok: true, detail: "standby" });
   await startUntilActive();

@@ -39,7 +39,7 @@ describe("a pipe whose reader hangs", () => {
     }
   };
 
-  test("stops nobody; what fits waits, the rest is dropped and counted, and whole lines arrive in their order", async () => {
+  test("does not block: lines that fit are buffered, the rest are dropped and counted, and complete lines arrive in order", async () => {
     const output = new NonBlockingWriter(writer);
     // Without /proc, a pipe cannot be reopened, so it is treated like a socket.
     expect(output.kind).toBe(process.platform === "linux" ? "pipe" : "socket");
@@ -66,7 +66,7 @@ describe("a pipe whose reader hangs", () => {
     expect(numbers.at(-1)).toBe(999);
   });
 
-  test("the worker's own end of it stays as it was: it waits for its reader", async () => {
+  test("stays in blocking mode for the worker", async () => {
     const output = new NonBlockingWriter(writer);
     output.writeLine("ours");
     // This child shares the open pipe, and writes more than the pipe's capacity.
@@ -86,7 +86,7 @@ describe("a pipe whose reader hangs", () => {
   });
 });
 
-test("a pipe that nobody will read again costs its lines, and nothing else", async () => {
+test("a pipe whose reader has closed only drops the lines", async () => {
   const path = join(folder, "gone");
   spawnSync("mkfifo", [path]);
   const reader = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
@@ -99,7 +99,7 @@ test("a pipe that nobody will read again costs its lines, and nothing else", asy
   closeSync(writer);
 });
 
-test("a socket whose reader hangs stops nobody either", async () => {
+test("a socket whose reader hangs does not block", async () => {
   const accepted = new Promise<Socket>((resolve) => {
     const server = createServer((socket) => {
       server.close();
@@ -148,7 +148,7 @@ test("a file gets every line at once", () => {
   expect(readFileSync(path, "utf8")).toBe(`${LINE}\n`.repeat(500));
 });
 
-test("a line is one JSON object, and quotes no token in any field", () => {
+test("a line is one JSON object, with no token in any field", () => {
   const lines: string[] = [];
   const secrets = new Set<string>();
   const log = createJsonLog((line) => lines.push(line), { secrets, now: () => new Date(0) });
@@ -159,7 +159,7 @@ test("a line is one JSON object, and quotes no token in any field", () => {
   ]);
 });
 
-test("trouble that lasts is told when it begins, changes and ends, and every half minute", () => {
+test("a persistent problem is logged when it begins, changes and ends, and every 30 s", () => {
   const { log, lines } = recordingLog();
   let at = 0;
   const trouble = new FailureLog(log, () => at);

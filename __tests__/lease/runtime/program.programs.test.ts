@@ -19,12 +19,12 @@ afterEach(async () => {
   await consul.close();
 });
 
-describeOnLinux("the lease's program", "user namespaces", () => {
+describeOnLinux("the lease program", "user namespaces", () => {
   describeEachRuntime((runtime) => {
     const wrapper = (options: Partial<WrapperOptions> = {}) =>
       testbed.wrapper({ runtime, endpoints: [agent], ...options });
 
-    test("runs the worker while it holds the lease; on a stop it gives it back, and ends with the worker's code", async () => {
+    test("runs the worker while it holds the lease; on a stop, releases the lease and exits with the worker's code", async () => {
       const w = wrapper();
       await w.waitForPhase("active");
       await until(
@@ -42,7 +42,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       expect(w.output).not.toMatch(/token-of/);
     });
 
-    test("its connection to Consul is kept while all is well, and is a new one after a failure", async () => {
+    test("reuses its connection to Consul while requests succeed, and reconnects after a failure", async () => {
       const w = wrapper();
       await w.waitForPhase("active");
       await until(
@@ -67,13 +67,13 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       ["by itself", ["sh", "-c", "sleep 0.2; exit 3"], 3],
       ["by a signal", ["sh", "-c", "kill -KILL $$"], 137],
       ["well", ["true"], 0],
-    ])("a worker that ended %s ends it, with the worker's code", async (_, command, code) => {
+    ])("exits with the code of a worker that ended %s", async (_, command, code) => {
       const w = wrapper({ command });
       expect(await w.ended).toBe(code);
       expect(consul.holders.map(({ how }) => how)).toEqual(["lock", "unlock"]);
     });
 
-    test("stopped in standby it ends with 0, and nothing was started", async () => {
+    test("exits with 0 when stopped in standby, without starting a worker", async () => {
       consul.set("gvfx/worker-owner", "legacy");
       const w = wrapper();
       await until(
@@ -84,7 +84,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       expect(testbed.runs()).toEqual([]);
     });
 
-    test("a worker that ignores the stop is killed when its grace is over", async () => {
+    test("kills a worker that ignores the stop after its grace period", async () => {
       const w = wrapper({ command: testbed.worker("", "trap '' TERM") });
       await w.waitForPhase("active");
       await until(
@@ -97,7 +97,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       expect(performance.now() - stopped).toBeLessThan(4_000);
     });
 
-    test("what a worker leaves behind is dead before the lease is given back", async () => {
+    test("kills a worker's remaining processes before it releases the lease", async () => {
       const left = testbed.worker("", "trap '' TERM HUP");
       const w = wrapper({ command: ["sh", "-c", `setsid ${left.join(" ")} & sleep 0.5`] });
       expect(await w.ended).toBe(0);
@@ -107,7 +107,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       expect(testbed.runs()).toEqual([run]);
     });
 
-    test("signals that are the worker's own are passed on", async () => {
+    test("forwards the signals that are meant for the worker", async () => {
       const w = wrapper({
         command: testbed.worker("", "trap 'echo got HUP' HUP; trap 'echo got USR1' USR1; trap 'echo got USR2' USR2"),
       });
@@ -126,14 +126,14 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       expect(w.phases().at(-1)).toBe("active");
     });
 
-    test("the worker's environment has no access to Consul, and its output is the program's own", async () => {
+    test("gives the worker no access to Consul, and shares its output with the worker", async () => {
       const w = wrapper({ command: ["sh", "-c", 'echo "token=$CONSUL_HTTP_TOKEN name=$NAME"; echo said >&2'] });
       await w.ended;
       expect(w.output).toContain("token= name=a\n");
       expect(w.output).toContain("said\n");
     });
 
-    test("healthy and told in standby and active, with the worker's metrics", async () => {
+    test("reports its health and state in standby and while active, with the worker's metrics", async () => {
       const metrics = createServer((_, res) => res.end("worker_orders_total 9\n"));
       await new Promise<void>((resolve) => metrics.listen(0, "127.0.0.1", resolve));
       consul.set("gvfx/worker-owner", "legacy");
@@ -177,7 +177,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       metrics.close();
     });
 
-    test("a command that is not there ends it with 126, and the lease is free", async () => {
+    test("exits with 126 and leaves the lease free if the command does not exist", async () => {
       const w = wrapper({ command: ["no-such-program"] });
       expect(await w.ended).toBe(126);
       expect(w.line("start-failed")?.message).toMatch(
@@ -186,7 +186,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       expect(consul.holder()).toBeUndefined();
     });
 
-    test("wrong settings are told all at once, as log lines, with 64", () => {
+    test("logs all invalid settings at once, and exits with 64", () => {
       const { status, stdout } = spawnSync(runtime, [BUNDLE, "/nowhere.json"], { encoding: "utf8" });
       expect(status).toBe(64);
       expect(
@@ -200,14 +200,14 @@ describeOnLinux("the lease's program", "user namespaces", () => {
       ]);
     });
 
-    test("a port that is taken ends it with 69, before anything was asked or started", async () => {
+    test("exits with 69 if its port is in use, before any request or worker start", async () => {
       const w = wrapper({ settings: { port: Number(new URL(agent.url).port) } });
       expect(await w.ended).toBe(69);
       expect(w.line("cannot-listen")?.message).toMatch(/EADDRINUSE/);
       expect(agent.requests).toEqual([]);
     });
 
-    test("planted: an error of its own kills the worker, then ends it with 70", async () => {
+    test("planted: an internal error kills the worker, and the program then exits with 70", async () => {
       const w = wrapper({
         program: plantDefect(
           "this.tickedAt = at;",
@@ -225,7 +225,7 @@ describeOnLinux("the lease's program", "user namespaces", () => {
   });
 });
 
-describeOnLinux("the lease's program in a container", "root", () => {
+describeOnLinux("the lease program in a container", "root", () => {
   describeEachRuntime((runtime) => {
     const inits = INIT
       ? ([
@@ -234,7 +234,7 @@ describeOnLinux("the lease's program in a container", "root", () => {
         ] as const)
       : ([["PID 1", []]] as const);
     test.each(inits)(
-      "as %s it kills everything in it but the init, and passes the worker's code on",
+      "as %s, kills every process in the container except the init, and exits with the worker's code",
       async (_, init) => {
         const left = testbed.worker("", "trap '' TERM HUP");
         const w = testbed.wrapper({

@@ -57,7 +57,7 @@ function createLease() {
   };
 }
 
-test("a free lease is seen behind an address that the exchange knows", async () => {
+test("a free lease is available from an allowlisted address", async () => {
   const { deliver, address } = createLease();
   expect(await deliver(FREE)).toEqual(FREE);
   expect([address.address, address.expected]).toEqual([LISTED, true]);
@@ -66,7 +66,7 @@ test("a free lease is seen behind an address that the exchange knows", async () 
   expect(lookupCount).toBe(1);
 });
 
-test("behind another one it is not, and a second later another node is tried", async () => {
+test("a free lease is withheld from an unlisted address, and a second later the program exits so that another node is tried", async () => {
   reportedAddress = UNLISTED;
   const { deliver, lines } = createLease();
   expect(await deliver(FREE)).toEqual({
@@ -86,7 +86,7 @@ test("behind another one it is not, and a second later another node is tried", a
   expect(lines.map(({ level }) => level)).toEqual(["warning", "info", "warning"]);
 });
 
-test("the second look ends it, although it comes less than a second after the first answer", async () => {
+test("the second lookup shuts the program down, even less than a second after the first response", async () => {
   reportedAddress = UNLISTED;
   const { deliver } = createLease();
   await deliver(FREE);
@@ -95,7 +95,7 @@ test("the second look ends it, although it comes less than a second after the fi
   expect([lookupCount, shutdownReasons.length]).toEqual([2, 1]);
 });
 
-test("a worker that runs behind another one gives the lease back", async () => {
+test("a worker that runs from an unlisted address releases the lease", async () => {
   const { deliver } = createLease();
   await deliver(RENEWED);
   reportedAddress = UNLISTED;
@@ -107,7 +107,7 @@ test("a worker that runs behind another one gives the lease back", async () => {
   expect(shutdownReasons).toHaveLength(1);
 });
 
-test("who cannot learn the address waits a while, and trades then", async () => {
+test("an unknown address delays trading, but does not prevent it", async () => {
   reportedAddress = "<html>maintenance</html>";
   const { deliver, address } = createLease();
   expect(await deliver(FREE)).toMatchObject({
@@ -121,7 +121,7 @@ test("who cannot learn the address waits a while, and trades then", async () => 
   expect(shutdownReasons).toEqual([]);
 });
 
-test("while legacy owns the worker the address is known all the same, and nobody is sent away", async () => {
+test("while legacy owns the worker, the address is still checked, but causes no shutdown", async () => {
   reportedAddress = UNLISTED;
   const { deliver, address } = createLease();
   const legacy = { ...FREE, owner: "legacy" };

@@ -37,7 +37,7 @@ function errorsOf(given: unknown, options?: Parameters<typeof read>[1]): string[
 
 const timingErrors = (timing: Partial<Timing>) => errorsOf(settingsWith({ timing: { ...TIMING, ...timing } }));
 
-test("production's settings are sound, and the command is what follows --", () => {
+test("production's settings are valid, and the command is the arguments after --", () => {
   const settings = settingsWith({
     servers: ["https://100.64.0.21:8501"],
     caFile: "/local/ca.pem",
@@ -49,14 +49,14 @@ test("production's settings are sound, and the command is what follows --", () =
   expect(read(settings, { argv: [file, "--", "sh", "--", "x"] }).command).toEqual(["sh", "--", "x"]);
 });
 
-test("the node comes by environment where the settings have none, and only there", () => {
+test("WORKER_LEASE_NODE is used only if the settings name no node", () => {
   const { node: _, ...nodeless } = settingsWith();
   expect(read(nodeless, { environment: { WORKER_LEASE_NODE: "server-2" } }).settings.node).toBe("server-2");
   expect(read(settingsWith(), { environment: { WORKER_LEASE_NODE: "server-2" } }).settings.node).toBe("server-1");
   expect(errorsOf(nodeless)).toEqual([expect.stringMatching(/node is missing: .* WORKER_LEASE_NODE/)]);
 });
 
-test("everything that is wrong is told at once, each with what, why and how", () => {
+test("reports all errors at once, each with the problem, the reason and the fix", () => {
   const errors = errorsOf({
     ...settingsWith(),
     owner: "me",
@@ -111,7 +111,7 @@ test.each<[string, Partial<LeaseSettings>, RegExp]>([
   expect(errorsOf(settingsWith(changes))).toEqual([expect.stringMatching(message)]);
 });
 
-describe("inequalities between the times", () => {
+describe("constraints between the durations", () => {
   test.each<[Partial<Timing>, RegExp]>([
     [{ killAfterMs: 9_001 }, /breaks killAfterMs \+ 1000 <= ttlMs \(killAfterMs is 9001, ttlMs is 10000\)/],
     [{ lockDelayMs: 9_999 }, /breaks killAfterMs \+ 1000 <= lockDelayMs \(killAfterMs is 9000, lockDelayMs is 9999\)/],
@@ -132,11 +132,11 @@ describe("inequalities between the times", () => {
     ["t.terminateAfterMs < t.killAfterMs", { terminateAfterMs: 8_999 }],
     ["2 * t.requestTimeoutMs <= t.terminateAfterMs", { requestTimeoutMs: 4_000 }],
     ["3 * t.renewEveryMs <= t.terminateAfterMs", { renewEveryMs: 2_666 }],
-  ])("%s may just hold", (_, timing) => {
+  ])("%s is accepted at its limit", (_, timing) => {
     expect(timingErrors(timing)).toEqual([]);
   });
 
-  test("a rule that is taken out lets its breach through", () => {
+  test("removing a rule lets its violation pass", () => {
     const defect = loadWithDefect({
       module: "settings-checks.ts",
       text: "t.killAfterMs + KILL_MARGIN_MS <= t.lockDelayMs",
@@ -147,7 +147,7 @@ describe("inequalities between the times", () => {
   });
 });
 
-test("the worker's environment has what ours has, but nothing that gives access to the lease", () => {
+test("the worker inherits the environment, except for variables that give access to the lease", () => {
   expect(
     childEnvironment({
       PATH: "/bin",

@@ -49,7 +49,7 @@ async function serveWorkerMetrics(answer: (respond: (status: number, text: strin
   return `http://127.0.0.1:${portOf(server)}/metrics`;
 }
 
-test("/healthz says what the loop says", async () => {
+test("/healthz reports the loop's health", async () => {
   expect(await (await startServer({ active: true })).get("/healthz")).toEqual({
     status: 200,
     type: "application/json",
@@ -61,7 +61,7 @@ test("/healthz says what the loop says", async () => {
   });
 });
 
-test("/state tells everything about the lease", async () => {
+test("/state returns the full lease state", async () => {
   const { get } = await startServer({ active: true });
   const state = JSON.parse((await get("/state")).text) as Record<string, unknown>;
   expect(state).toEqual({
@@ -86,7 +86,7 @@ test("/state tells everything about the lease", async () => {
   });
 });
 
-test("any other path is not found, and says what there is", async () => {
+test("any other path returns 404 with the available paths", async () => {
   expect(await (await startServer({ active: true })).get("/")).toMatchObject({
     status: 404,
     text: "not found; there are /healthz, /state, /metrics\n",
@@ -94,7 +94,7 @@ test("any other path is not found, and says what there is", async () => {
   expect(await (await startServer({ active: true })).get("/constructor")).toMatchObject({ status: 404 });
 });
 
-test("/metrics of a lease that is held, with the worker's own below", async () => {
+test("/metrics returns the metrics of a held lease, followed by the worker's", async () => {
   const url = await serveWorkerMetrics((respond) =>
     respond(200, "# TYPE worker_orders_total counter\nworker_orders_total 9\n"),
   );
@@ -134,7 +134,7 @@ test("/metrics of a lease that is held, with the worker's own below", async () =
   expect(text.match(/^# TYPE gvfx_worker_lease_\w+/gm)).toHaveLength(11);
 });
 
-test("in standby there is no time left to tell, and no worker is asked", async () => {
+test("in standby, reports no remaining time and does not scrape the worker", async () => {
   let asked = 0;
   const url = await serveWorkerMetrics((respond) => {
     asked += 1;
@@ -150,7 +150,7 @@ test.each<[string, () => Promise<string>, RegExp]>([
   ["is not there", () => Promise.resolve("http://127.0.0.1:1/metrics"), /ECONNREFUSED/],
   ["answers 500", () => serveWorkerMetrics((respond) => respond(500, "no")), /it answered 500/],
   ["never answers", () => serveWorkerMetrics(() => undefined), /no answer within 1000 ms/],
-])("a worker whose metrics page %s costs a second at most, and a metric says so", async (_, url, why) => {
+])("a worker whose metrics page %s adds at most a second, and a metric reports the failure", async (_, url, why) => {
   const { get, lines } = await startServer({ active: true, changes: { childMetricsUrl: await url() } });
   const start = performance.now();
   const { status, text } = await get("/metrics");
@@ -166,7 +166,7 @@ test.each<[string, () => Promise<string>, RegExp]>([
   ]);
 });
 
-test("a port that is taken is an error", async () => {
+test("a port in use is an error", async () => {
   const { server } = await startServer({ active: true });
   await expect(startServer({ active: true, changes: { port: portOf(server) } })).rejects.toMatchObject({
     code: "EADDRINUSE",

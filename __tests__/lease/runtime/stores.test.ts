@@ -68,7 +68,7 @@ function createLease(environment: Record<string, string> = {}, observed: Outcome
 const observeWith = (outcome: Outcome, environment?: Record<string, string>) =>
   createLease(environment, outcome).perform({ type: "observe" });
 
-test("a free lease is seen once Postgres and Convex answer", async () => {
+test("a free lease is available once Postgres and Convex respond", async () => {
   expect(await observeWith(FREE)).toEqual(FREE);
   postgresReply = STARTING;
   expect(await observeWith(FREE)).toMatchObject({
@@ -81,7 +81,7 @@ test("a free lease is seen once Postgres and Convex answer", async () => {
   expect(await observeWith(FREE)).toMatchObject({ type: "observe-failed", why: expect.stringContaining("503") });
 });
 
-test("nobody is asked while the lease is another's", async () => {
+test("no store is queried while another contender holds the lease", async () => {
   postgresReply = STARTING;
   const held = { ...FREE, holder: "another" };
   expect(await observeWith(held)).toEqual(held);
@@ -98,7 +98,7 @@ const run = (id: string, more = {}) => ({
 
 const inMinutes = (minutes: number) => new Date(Date.now() + minutes * 60_000).toISOString();
 
-test("a run of a worker whose clock was an hour ahead is ended too", async () => {
+test("also closes a run of a worker whose clock was an hour ahead", async () => {
   const lease = createLease();
   await lease.perform(ACQUIRE);
   runs = [run("ahead", { started_at: inMinutes(60) })];
@@ -106,14 +106,14 @@ test("a run of a worker whose clock was an hour ahead is ended too", async () =>
   expect(runs[0].status).toBe("abandoned");
 });
 
-test("with the lease, the scheduled runs that were left are ended, and nobody else's", async () => {
+test("acquiring the lease closes abandoned scheduled runs, and no other runs", async () => {
   runs = [run("left"), run("manual", { trigger: "manual" }), run("new", { started_at: inMinutes(1) })];
   await createLease().perform(ACQUIRE);
   while (runs[0].status === "running") await new Promise((next) => setTimeout(next, 5));
   expect(runs.map(({ status }) => status)).toEqual(["abandoned", "running", "running"]);
 });
 
-test("before the lease is given back its own worker's are; one that was refused ends nobody's", async () => {
+test("releasing the lease first closes its own worker's runs, but a refused session closes none", async () => {
   const lease = createLease();
   runs = [run("another's")];
   await lease.perform({ type: "release", session: "refused" });
