@@ -121,40 +121,28 @@ job "gvfx-backup-stream" {
 
         data = <<-EOT
           #!/bin/bash
-          # Task wal of gvfx-backup-stream: receives Postgres' WAL into a stream's folder (contracts/backup-stream.ts).
-          # It runs in the Postgres image, Debian or Alpine, and speaks only the replication protocol (Postgres 15 or newer).
-          #
-          # Two replication slots belong to it. WAL_SLOT retains WAL, and its fixed name means that no forgotten slot ever does.
-          # "$STREAM_SLOT_PREFIX<id>" retains nothing: it labels the data folder that the stream comes from. No backup contains
-          # slots, so a restored data folder lacks the label even where system identifier, timeline and position all fit.
           set -u
           umask 077
           : "$${STREAMS_FOLDER:?}" "$${POSTGRES_SERVER:?}" "$${WAL_SLOT:?}" "$${STREAM_SLOT_PREFIX:?}" "$${RESERVE_MIB:?}" "$${TIMEOUT_SECONDS:?}"
           export PGPASSWORD=$BACKUP_DB_PASSWORD LC_ALL=C TZ=UTC
 
-          # A mark is at most two ticks older than the mirror's objects-until.
           readonly TICK_SECONDS=0.5
           readonly TICKS_PER_SEGMENT_CHECK=120
-          # Above the reserve: what may arrive between two checks. Receiving resumes at twice this, so that it does not flap.
           readonly MARGIN_MIB=128
-          # Both ends give up on a silent peer. An idle session of a lost node would otherwise occupy a WAL sender for hours.
-          # The server needs tcp_user_timeout too: when a checkpoint terminates the WAL sender of a frozen receiver to release its
-          # slot, that sender blocks writing its last message, beyond wal_sender_timeout, and no checkpoint ever finishes.
           readonly CONNECTION="$POSTGRES_SERVER application_name=gvfx-backup-stream connect_timeout=5 tcp_user_timeout=$${TIMEOUT_SECONDS}000
             options='-c wal_sender_timeout=$${TIMEOUT_SECONDS}s -c tcp_user_timeout=$${TIMEOUT_SECONDS}s -c idle_session_timeout=$((TIMEOUT_SECONDS * 6))s'"
 
           log() { echo "wal: $1" >&2; }
 
-          read_line() { # FILE: sets $line, empty if there is none
+          read_line() {
             line=
             [[ ! -f $1 ]] || IFS= read -r line <"$1" || true
           }
 
-          replace_file() { # FILE LINE
+          replace_file() {
             if ! { printf '%s\n' "$2" >"$1.new" && sync "$1.new" && mv -f "$1.new" "$1"; }; then fail "cannot write $1"; fi
           }
 
-          # Ends this connection attempt. The mirror publishes the reason.
           fail() {
             read_line "$STREAMS_FOLDER/problem"
             if [[ $line != "$1" ]]; then
@@ -164,7 +152,7 @@ job "gvfx-backup-stream" {
             exit 1
           }
 
-          require_space() { # MIB above the reserve
+          require_space() {
             local free
             free=$(df -Pk "$STREAMS_FOLDER" | awk 'NR == 2 { printf "%d", $4 / 1024 }')
             [[ -n $free ]] || fail "cannot read the free space of $STREAMS_FOLDER"
@@ -172,7 +160,6 @@ job "gvfx-backup-stream" {
               fail "the backup disk is nearly full, so no WAL is received: $RESERVE_MIB MiB stay free for Nomad and Consul. Fix: free space on the backup node; receiving resumes at $((RESERVE_MIB + 2 * MARGIN_MIB)) MiB"
           }
 
-          # One psql session per attempt: while it answers, the server is the one that was checked.
           connect() {
             { rm -f "$work/commands" "$work/answers" && mkfifo "$work/commands" "$work/answers"; } || fail "cannot create pipes in $work"
             psql --no-psqlrc --no-password --quiet --tuples-only --no-align --dbname="$CONNECTION replication=true" \
@@ -181,7 +168,7 @@ job "gvfx-backup-stream" {
             exec 3>"$work/commands" 4<"$work/answers"
           }
 
-          try_query() { # COMMAND: sets $answer to its first line and $rows to all; fails if the server refuses it
+          try_query() {
             local row status
             answer='' rows=''
             printf '%s;\n\\echo end :ERROR\n' "$1" >&3 2>/dev/null
@@ -218,7 +205,7 @@ job "gvfx-backup-stream" {
             segments_per_log=$(((1 << 32) / segment_size))
           }
 
-          read_slot() { # NAME: fails if there is none; sets $slot_position, 0 if it retains no WAL
+          read_slot() {
             query "READ_REPLICATION_SLOT $1"
             slot_position=0
             if [[ $answer =~ ^physical\|([0-9A-F]+/[0-9A-F]+) ]]; then
@@ -232,22 +219,19 @@ job "gvfx-backup-stream" {
 
           name_segment() { printf -v segment %08X%08X%08X "$timeline" $(($1 / segments_per_log)) $(($1 % segments_per_log)); }
 
-          # In this order, so that a rename between the two tests hides nothing.
           has_segment() {
             name_segment "$1"
             [[ -f $folder/wal/$segment.partial || -f $folder/wal/$segment ]]
           }
 
-          # Ends the stream and the attempt; the next attempt begins a new stream.
-          end_stream() { # REASON
+          end_stream() {
             log "stream $id ends: $1"
             mkdir -p "$folder"
             replace_file "$folder/ended" "$1"
             exit 0
           }
 
-          # The mirror pages for each new content of the file `broken`.
-          break_stream() { # REASON
+          break_stream() {
             local now
             printf -v now '%(%Y-%m-%dT%H:%M:%SZ)T' -1
             replace_file "$STREAMS_FOLDER/broken" "$now $1"
@@ -274,7 +258,6 @@ job "gvfx-backup-stream" {
             ((server_timeline == timeline)) || end_stream "Postgres was restored (timeline $server_timeline after $timeline)"
           }
 
-          # Two restores of one base backup get the same timeline number, but each notes where it branched off.
           has_other_branch() {
             local history
             printf -v history %s/wal/%08X.history "$folder" "$timeline"
@@ -286,7 +269,6 @@ job "gvfx-backup-stream" {
           check_history() {
             check_timeline
             if ! read_slot "$STREAM_SLOT_PREFIX$id"; then
-              # Another stream's slot: a restore was undone. An earlier position: a backup was restored.
               if read_slot "$WAL_SLOT" || ((server_position < mark_position)) || has_other_branch; then
                 end_stream "Postgres runs on another data folder"
               fi
@@ -297,7 +279,6 @@ job "gvfx-backup-stream" {
             ((slot_position > 0)) || break_stream "the receiver fell behind by more than dataPlane.backup.maxSlotWal, and Postgres removed the WAL"
           }
 
-          # gvfx-backup trims segments meanwhile, oldest first. So a segment is missing only while its predecessor still exists.
           check_segments() {
             local file number first='' last=$(((mark_position - 1) / segment_size))
             for file in "$folder"/wal/*; do
@@ -325,7 +306,6 @@ job "gvfx-backup-stream" {
             query "CREATE_REPLICATION_SLOT $WAL_SLOT PHYSICAL RESERVE_WAL"
             identify_server
             timeline=$server_timeline
-            # pg_receivewal starts at the newest file. Without one it would go back to the last checkpoint, perhaps on an older timeline.
             name_segment $(((server_position - 1) / segment_size))
             if ! { mkdir -p "$folder/wal" && : >"$folder/wal/$segment.partial"; }; then fail "cannot create $folder"; fi
             replace_file "$folder/stream.json" \
@@ -340,12 +320,9 @@ job "gvfx-backup-stream" {
 
           start_receiver() {
             local file
-            # pg_receivewal refuses a segment whose preallocation was interrupted. It holds no WAL yet.
             for file in "$folder"/wal/*.partial; do
               if [[ -s $file ]] && (($(wc -c <"$file") != segment_size)); then : >"$file"; fi
             done
-            # --synchronous flushes and reports at once. The server does not wait for it: it has no synchronous_standby_names.
-            # --no-loop: every new connection goes through check_history.
             pg_receivewal --dbname="$CONNECTION" --no-password --directory="$folder/wal" --slot="$WAL_SLOT" \
               --synchronous --status-interval=2 --no-loop 2>"$work/errors" 3>&- 4<&- &
             receiver=$!
@@ -358,7 +335,6 @@ job "gvfx-backup-stream" {
             fail "$${line:-pg_receivewal was killed}"
           }
 
-          # Reads objects-until, then the server's position, and writes the two as the mark once the slot has reached that position.
           advance_marks() {
             local ticks=0 next_time='' next_lsn='' next_position=0 last_position=0 progress_at=$SECONDS
             while :; do
@@ -391,12 +367,11 @@ job "gvfx-backup-stream" {
             done
           }
 
-          stop_process() { # SIGNAL [PID]
+          stop_process() {
             [[ -n $${2-} ]] && kill "-$1" "$2" && wait "$2"
           } 2>/dev/null
 
           receive() {
-            # KILL also ends a frozen process, and loses nothing: what was reported is flushed.
             trap 'stop_process KILL "$${receiver-}"; stop_process KILL "$${session-}"' EXIT
             trap 'exit 0' TERM
             trap '' PIPE
@@ -420,13 +395,11 @@ job "gvfx-backup-stream" {
           }
 
           mkdir -p "$STREAMS_FOLDER" && chmod 700 "$STREAMS_FOLDER" || exit
-          # An allocation that replaces a lost one may start before that one has stopped.
           exec 9>"$STREAMS_FOLDER/receiver.lock"
           flock 9 || exit
           work=$(mktemp -d) || exit
           trap 'stop_process TERM "$${attempt-}"; rm -rf "$work"' EXIT
           trap 'exit 0' TERM INT
-          # An outage is waited out here, so that it uses up none of Nomad's restart attempts.
           while :; do
             receive &
             attempt=$!

@@ -123,13 +123,14 @@ job "gvfx-backup" {
           steps=$data/steps
           errors=$steps/database-errors
           mkdir -p "$steps"
+
           fail() {
             echo "database: $1" >&2
             printf '%s\n' "database: $1" >"$steps/failed"
             exit 1
           }
-          # What a program says goes to the log as it is; its last line becomes the reason of the failure.
-          run() { # WHAT PROGRAM...
+
+          run() {
             what=$1
             shift
             if "$@" 2>"$errors"; then cat "$errors" >&2; return 0; else status=$?; fi
@@ -137,16 +138,18 @@ job "gvfx-backup" {
             if [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ]; then fail "$what: timed out after $STEP_SECONDS s"; fi
             fail "$what: $(tail -n 1 "$errors")"
           }
+
           free_mib() { df -Pk "$1" | awk 'NR == 2 { printf "%d", $4 / 1024 }'; }
-          room() { # FOLDER: fails when less than the reserve is free
+
+          room() {
             free=$(free_mib "$1")
             [ "$free" -ge "$RESERVE_MIB" ] && return 0
             echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
             return 1
           }
+
           export PGPASSWORD="$BACKUP_DB_PASSWORD"
           folder=$data/postgres
-          # The task restic decides whether this run takes a base backup. If that task fails, Nomad stops this one.
           if [ -n "$${AWAIT_PLAN:-}" ]; then
             until [ -e "$steps/plan" ]; do sleep 0.5; done
             grep -qx backup=base "$steps/plan" || { echo "database: no base backup is due"; exit 0; }
@@ -154,23 +157,29 @@ job "gvfx-backup" {
           fi
           rm -rf "$folder" "$steps/dumped" "$steps/failed"
           for program in pg_basebackup pg_verifybackup pg_controldata psql; do
-            command -v "$program" >/dev/null || fail "the image has no $program, which a physical backup needs: use the official image of Postgres (images.postgres in the environment file)"
+            command -v "$program" >/dev/null ||
+              fail "the image has no $program, which a physical backup needs: use the official image of Postgres (images.postgres in the environment file)"
           done
-          ask() { # a question over the replication protocol, fields parted by |
-            psql --no-psqlrc --no-password --tuples-only --no-align --dbname="$POSTGRES_SERVER replication=true connect_timeout=10" --command="$1"
+
+          ask() {
+            psql --no-psqlrc --no-password --tuples-only --no-align \
+              --dbname="$POSTGRES_SERVER replication=true connect_timeout=10" --command="$1"
           }
-          run "Postgres does not respond to the backup's role (deploy data-plane, whose task roles creates it)" ask "SHOW server_version" >"$steps/server-version"
+
+          run "Postgres does not respond to the backup's role (deploy data-plane, whose task roles creates it)" \
+            ask "SHOW server_version" >"$steps/server-version"
           server=$(head -n 1 "$steps/server-version")
           server=$${server%% *}
           tool=$(pg_basebackup --version)
           tool=$${tool##*) }
           tool=$${tool%% *}
-          [ "$${tool%%.*}" -ge "$${server%%.*}" ] || fail "pg_basebackup $tool is older than the server ($server) and cannot back it up. Fix: give the Postgres and backup jobs the same image (images.lock.json, postgres), then deploy data-plane"
+          [ "$${tool%%.*}" -ge "$${server%%.*}" ] ||
+            fail "pg_basebackup $tool is older than the server ($server) and cannot back it up. Fix: give the Postgres and backup jobs the same image (images.lock.json, postgres), then deploy data-plane"
           run "Postgres did not report its system identifier" ask "IDENTIFY_SYSTEM" >"$steps/system"
           identity=$(head -n 1 "$steps/system")
           run "not enough disk space for a copy of Postgres" room "$data"
-          # How large the copy gets, only the copy itself shows: it ends before the disk is full.
-          watched() { # PROGRAM...
+
+          watched() {
             "$@" &
             program=$!
             while kill -0 "$program" 2>/dev/null; do
@@ -184,17 +193,21 @@ job "gvfx-backup" {
             done
             wait "$program"
           }
+
           started=$(date -u +%Y-%m-%dT%H:%M:%SZ)
-          # Without the timeout, a frozen client whose slot exceeds maxSlotWal blocks the server's checkpoints.
-          run "pg_basebackup" watched timeout "$STEP_SECONDS" pg_basebackup --dbname="$POSTGRES_SERVER connect_timeout=10 options='-c tcp_user_timeout=60s'" --no-password --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
+          run "pg_basebackup" watched timeout "$STEP_SECONDS" pg_basebackup \
+            --dbname="$POSTGRES_SERVER connect_timeout=10 options='-c tcp_user_timeout=60s'" --no-password \
+            --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast \
+            --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
           finished=$(date -u +%Y-%m-%dT%H:%M:%SZ)
-          # The log is read by the tool of another major version as little as by another server: its files are compared, not parsed, then.
           parse=
           [ "$${tool%%.*}" = "$${server%%.*}" ] || parse=--no-parse-wal
           run "the copy of Postgres is not what the server sent" timeout "$STEP_SECONDS" pg_verifybackup --quiet $parse "$folder"
-          # Which tablespace lies outside the folder is not in this backup, and nobody would notice.
-          [ -z "$(ls "$folder/pg_tblspc")" ] || fail "the server has a tablespace outside its data folder, which this backup does not hold: move its tables into the default one"
+          [ -z "$(ls "$folder/pg_tblspc")" ] ||
+            fail "the server has a tablespace outside its data folder, which this backup does not hold: move its tables into the default one"
+
           label() { sed -n "s/^$1: \([^ ]*\).*/\1/p" "$folder/backup_label"; }
+
           {
             echo "version=$server"
             echo "systemIdentifier=$${identity%%|*}"
@@ -410,13 +423,14 @@ job "gvfx-backup" {
           steps=$data/steps
           errors=$steps/restic-errors
           mkdir -p "$steps"
+
           fail() {
             echo "restic: $1" >&2
             printf '%s\n' "restic: $1" >"$steps/failed"
             exit 1
           }
-          # What a program says goes to the log as it is; its last line becomes the reason of the failure.
-          run() { # WHAT PROGRAM...
+
+          run() {
             what=$1
             shift
             if "$@" 2>"$errors"; then cat "$errors" >&2; return 0; else status=$?; fi
@@ -424,20 +438,23 @@ job "gvfx-backup" {
             if [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ]; then fail "$what: timed out after $STEP_SECONDS s"; fi
             fail "$what: $(tail -n 1 "$errors")"
           }
+
           free_mib() { df -Pk "$1" | awk 'NR == 2 { printf "%d", $4 / 1024 }'; }
-          room() { # FOLDER: fails when less than the reserve is free
+
+          room() {
             free=$(free_mib "$1")
             [ "$free" -ge "$RESERVE_MIB" ] && return 0
             echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
             return 1
           }
-          # SIGINT lets restic remove its lock.
+
           limited() {
             left=$((deadline - $(date +%s)))
             [ "$left" -gt 0 ] || { echo "no time is left in this run" >&2; return 124; }
             timeout -s INT "$left" restic "$cache" "$@"
           }
-          retried() { # PROGRAM...: once more without the lock of a run that was killed
+
+          retried() {
             if "$@" 2>"$steps/lock-errors"; then cat "$steps/lock-errors" >&2; return 0; else status=$?; fi
             cat "$steps/lock-errors" >&2
             grep -q "already locked" "$steps/lock-errors" || return "$status"
@@ -449,8 +466,8 @@ job "gvfx-backup" {
             fi
             "$@"
           }
-          # For the first request to a repository. restic retries a refused S3 key for 15 minutes; this ends at its third attempt.
-          probe() { # ARGUMENT...
+
+          probe() {
             : >"$steps/probe"
             timeout 60 restic "$cache" "$@" 2>"$steps/probe" &
             probed=$!
@@ -460,11 +477,12 @@ job "gvfx-backup" {
             done
             wait "$probed" && return 0
             [ -s "$steps/probe" ] || echo "no answer within 60 s" >"$steps/probe"
-            { grep "retrying after" "$steps/probe" | sed 's/.*retrying after [^ ]* //' | grep . || grep -m 1 "^Fatal" "$steps/probe" || cat "$steps/probe"; } | tail -n 1 >&2
+            { grep "retrying after" "$steps/probe" | sed 's/.*retrying after [^ ]* //' | grep . ||
+              grep -m 1 "^Fatal" "$steps/probe" || cat "$steps/probe"; } | tail -n 1 >&2
             return 1
           }
-          # Writes the repository's config to a file. After a rotation an earlier key opens it, and is replaced by the current one.
-          open_repository() { # FILE
+
+          open_repository() {
             probe --no-lock cat config >"$1" && return 0
             grep -q "wrong password" "$steps/probe" && [ -r "$${KEY_BEFORE_FILE:-}" ] || return 1
             while read -r former <&3; do
@@ -472,14 +490,16 @@ job "gvfx-backup" {
               printf '%s\n' "$former" >"$run_key.former"
               limited --no-lock --password-file "$run_key.former" cat config >"$1" 2>/dev/null || continue
               echo "restic: adding the current key to the repository"
-              (export RESTIC_PASSWORD_FILE="$run_key.former"; limited unlock && retried limited key passwd --new-password-file "$run_key")
+              (export RESTIC_PASSWORD_FILE="$run_key.former"; limited unlock &&
+                retried limited key passwd --new-password-file "$run_key")
               return
             done 3<"$KEY_BEFORE_FILE"
             return 1
           }
-          # Both app nodes write to S3, so a lock there is removed only when this node's previous run was killed while it used S3.
-          in_s3() ( # PROGRAM...
-            [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] || { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; exit 1; }
+
+          in_s3() (
+            [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] ||
+              { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; exit 1; }
             export RESTIC_REPOSITORY="$S3_REPOSITORY"
             [ -n "$(find "$BACKUP_MOUNT/s3-in-use" -mmin -90 2>/dev/null)" ] || alone=no
             touch "$BACKUP_MOUNT/s3-in-use"
@@ -488,7 +508,7 @@ job "gvfx-backup" {
             rm -f "$BACKUP_MOUNT/s3-in-use"
             exit "$status"
           )
-          # Both repositories split files alike, so that what did not change is copied once.
+
           create_local() {
             if [ -n "$${S3_REPOSITORY:-}" ] && in_s3 open_repository /dev/null 2>/dev/null; then
               limited init --from-repo "$S3_REPOSITORY" --from-password-file "$run_key" --copy-chunker-params
@@ -496,9 +516,12 @@ job "gvfx-backup" {
               limited init
             fi
           }
+
           newest_first() { LC_ALL=C sort -k 2,2r; }
-          list() { # TABLE
-            limited --no-lock snapshots --json --host "$SNAPSHOT_HOST" --tag gvfx --tag gvfx-stream >"$1.json" || return
+
+          list() {
+            limited --no-lock snapshots --json --host "$SNAPSHOT_HOST" --tag gvfx --tag gvfx-stream \
+              >"$1.json" || return
             awk 'function epoch(text,   year, month, days, zone, offset) {
             year = substr(text, 1, 4) + 0
             month = substr(text, 6, 2) + 0
@@ -532,8 +555,10 @@ job "gvfx-backup" {
           }
           ' "$1.json" >"$1.new" && newest_first <"$1.new" >"$1"
           }
+
           kept() {
-            awk -v keepLast="$KEEP_LAST" -v keepDaily="$KEEP_DAILY" -v keepWeekly="$KEEP_WEEKLY" -v keepWal="$KEEP_WAL_SECONDS" -v live="$(live_bases)" 'function epoch(text,   year, month, days, zone, offset) {
+            awk -v keepLast="$KEEP_LAST" -v keepDaily="$KEEP_DAILY" -v keepWeekly="$KEEP_WEEKLY" -v keepWal="$KEEP_WAL_SECONDS" \
+              -v live="$(live_bases)" 'function epoch(text,   year, month, days, zone, offset) {
             year = substr(text, 1, 4) + 0
             month = substr(text, 6, 2) + 0
             if (month < 3) { year -= 1; month += 12 }
@@ -567,7 +592,6 @@ job "gvfx-backup" {
               if (keep || pinned[n] || (id in needed) || !newer || (recent && (linked || unlinked <= keepLast))) print row[n]
               if (linked) {
                 if (recent || (id in isLive) || pinned[n] || pinned[newest[id]]) { print row[newest[id]]; printed[newest[id]] = 1 }
-                # A stream that keeps breaking counts up to an hour per base, or its bases would never expire.
                 span = until[id] - time[n]
                 if (newer && span < 3600) span = 3600
                 if (newer && span > newer - time[n]) span = newer - time[n]
@@ -575,7 +599,6 @@ job "gvfx-backup" {
               }
               newer = time[n]
             }
-            # The base of a stream snapshot may be in the other repository only.
             for (n = 1; n <= NR; n++) {
               if (kind[n] != "stream" || (n in printed)) continue
               if (pinned[n] || (!(run[n] in hasBase) && newest[run[n]] == n && ((run[n] in isLive) || time[1] - time[n] < keepWal))) print row[n]
@@ -583,17 +606,19 @@ job "gvfx-backup" {
           }
           '
           }
-          forget() { # TABLE
+
+          forget() {
             kept <"$1" >"$1.kept" || return
             [ -s "$1.kept" ] || return 0
             expired=$(awk 'NR == FNR { kept[$1]; next } !($1 in kept) { print $1 }' "$1.kept" "$1")
-            # shellcheck disable=SC2086
             [ -z "$expired" ] || retried limited forget --quiet $expired || return
             newest_first <"$1.kept" >"$1"
           }
-          # A marker stays until its prune has succeeded. Repacking writes before it deletes, so it gets half of the free space.
+
           prune_is_due() { touch "$BACKUP_MOUNT/prune-due" "$BACKUP_MOUNT/prune-due-s3"; }
+
           prune_local() { retried limited prune --max-repack-size "$(($(free_mib "$BACKUP_MOUNT") / 2))M"; }
+
           expire_local() {
             forget "$steps/local" || return
             for file in "$BACKUP_MOUNT"/manifests/*.json; do
@@ -601,11 +626,12 @@ job "gvfx-backup" {
             done
             [ ! -e "$BACKUP_MOUNT/prune-due" ] || { prune_local && rm "$BACKUP_MOUNT/prune-due"; }
           }
+
           expire_s3() {
             forget "$steps/s3" || return
             [ ! -e "$BACKUP_MOUNT/prune-due-s3" ] || { retried limited prune && rm "$BACKUP_MOUNT/prune-due-s3"; }
           }
-          # The first prune only deletes unused packs. Each later one repacks into the space that the one before has freed.
+
           free_space() (
             echo "restic: disk space is short; applying retention first"
             rm -f "$BACKUP_MOUNT/ballast"
@@ -620,17 +646,19 @@ job "gvfx-backup" {
               if room "$BACKUP_MOUNT" 2>/dev/null; then break; fi
             done
           )
-          # restic must write a lock and an index before it frees anything.
+
           keep_ballast() {
             [ ! -e "$BACKUP_MOUNT/ballast" ] && [ "$(free_mib "$BACKUP_MOUNT")" -ge $((RESERVE_MIB + BALLAST_MIB)) ] || return 0
             dd if=/dev/urandom of="$BACKUP_MOUNT/ballast" bs=1048576 count="$BALLAST_MIB" 2>/dev/null
           }
-          copy_rows() { # FILE
+
+          copy_rows() {
             [ -s "$1" ] || return 0
             if [ "$patient" = yes ] && grep -q '^[^ ]* [^ ]* base ' "$1"; then deadline=$(($(date +%s) + STEP_SECONDS)); fi
-            # shellcheck disable=SC2046
-            retried limited copy --from-repo "$local" --from-password-file "$run_key" $(cut -d ' ' -f 1 "$1") && list "$steps/s3"
+            retried limited copy --from-repo "$local" --from-password-file "$run_key" $(cut -d ' ' -f 1 "$1") &&
+              list "$steps/s3"
           }
+
           copy() {
             if ! open_repository /dev/null; then
               if grep -q "retrying after\|wrong password\|no answer" "$steps/probe"; then return 1; fi
@@ -644,6 +672,7 @@ job "gvfx-backup" {
             awk -v steps="$steps" 'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" { bases++ } !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' "$steps/s3" "$steps/wanted"
             copy_rows "$steps/newest" && cp "$steps/s3" "$steps/copied" && copy_rows "$steps/backlog"
           }
+
           check() {
             last=0
             part=1
@@ -659,7 +688,8 @@ job "gvfx-backup" {
               rm -f "$damaged"
               : >"$steps/checked"
               prune_is_due
-            elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] || grep -q "already locked\|no space left" "$errors"; then
+            elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] ||
+              grep -q "already locked\|no space left" "$errors"; then
               warn check-failed "the repository could not be checked in this run, the next one tries again"
               [ ! -e "$damaged" ] || echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
             else
@@ -667,11 +697,13 @@ job "gvfx-backup" {
               printf '%s\n' "$part" >"$damaged.new" && mv "$damaged.new" "$damaged"
             fi
           }
+
           within_interval() {
             deadline=$((began + RUN_SECONDS))
             [ "$deadline" -ge $(($(date +%s) + 120)) ] || deadline=$(($(date +%s) + 120))
           }
-          maintain() { # yes: the run's last work; no: a base backup is waiting
+
+          maintain() {
             patient=$1
             rm -f "$steps/copy-failed" "$steps/check-failed"
             within_interval
@@ -684,83 +716,111 @@ job "gvfx-backup" {
               in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be pruned from S3"
             fi
           }
+
           streams=$BACKUP_MOUNT/stream
           staged=$BACKUP_MOUNT/staged
-          field() { tr -d ' \r\n' 2>/dev/null <"$2" | sed -n "s/.*\"$1\":\"*\([^\",}]*\).*/\1/p"; } # NAME JSON-FILE
+
+          field() { tr -d ' \r\n' 2>/dev/null <"$2" | sed -n "s/.*\"$1\":\"*\([^\",}]*\).*/\1/p"; }
+
           fact() { sed -n "s/^$1=//p" "$steps/dumped"; }
-          seconds() { [ -n "$1" ] && date -u -d "$(echo "$1" | cut -c 1-19 | tr T ' ')" +%s 2>/dev/null; } # UTC-TIME
-          reaches() { # LSN LSN
+
+          seconds() { [ -n "$1" ] && date -u -d "$(echo "$1" | cut -c 1-19 | tr T ' ')" +%s 2>/dev/null; }
+
+          reaches() {
             case $1,$2 in ?*/?*,?*/?*) ;; *) return 1 ;; esac
             [ $((0x$${1%/*} * 4294967296 + 0x$${1#*/})) -ge $((0x$${2%/*} * 4294967296 + 0x$${2#*/})) ]
           }
+
           current_stream() { cat "$streams/current" 2>/dev/null; }
+
           base_of() { cat "$streams/$1/base" 2>/dev/null; }
+
           live_bases() { for file in "$streams"/*/base; do printf '%s ' "$(cat "$file" 2>/dev/null)"; done; }
-          healthy() { # STREAM
+
+          healthy() {
             [ -n "$1" ] && [ "$NODE" != "$DATA_NODE" ] && [ ! -e "$streams/$1/ended" ] || return 1
-            marked=$(seconds "$(field time "$streams/$1/mark.json" 2>/dev/null)") && [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ]
+            marked=$(seconds "$(field time "$streams/$1/mark.json" 2>/dev/null)") &&
+              [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ]
           }
-          base_is_due() { # STREAM: also when its base is not in this repository
+
+          base_is_due() {
             [ ! -e "$BACKUP_MOUNT/base-due" ] || return 0
             taken=$(seconds "$(awk -v run="$(base_of "$1")" '$3 == "base" && $4 == run { print $8; exit }' "$steps/local")") || return 0
             [ $(($(date +%s) - taken)) -ge "$BASE_SECONDS" ]
           }
-          snapshot() { # SUMMARY-FILE ARGUMENT...
+
+          snapshot() {
             summary=$1
             shift
             retried limited backup --json --quiet --host "$SNAPSHOT_HOST" "$@" >"$steps/said" || return
             grep '"message_type":"summary"' "$steps/said" | tail -n 1 >"$summary.new"
-            grep -q '"snapshot_id":"[0-9a-f]' "$summary.new" || { echo "restic did not report a snapshot id; it needs version 0.14 or later" >&2; return 1; }
+            grep -q '"snapshot_id":"[0-9a-f]' "$summary.new" ||
+              { echo "restic did not report a snapshot id; it needs version 0.14 or later" >&2; return 1; }
             mv "$summary.new" "$summary" && cat "$summary" && list "$steps/local"
           }
+
           link_into() { xargs -r sh -c 'ln "$@" "$0"' "$1"; }
-          stage() ( # STREAM
-            rm -rf "$staged" && mkdir -p "$staged/wal" "$staged/objects" && cd "$streams/$1" && cp mark.json stream.json "$staged" || exit
-            # The open segment is copied, since it changes in place. If it was renamed meanwhile, it is among the complete ones.
+
+          stage() (
+            rm -rf "$staged" && mkdir -p "$staged/wal" "$staged/objects" &&
+              cd "$streams/$1" && cp mark.json stream.json "$staged" || exit
             for partial in wal/*.partial; do cp "$partial" "$staged/wal" 2>/dev/null || [ ! -e "$partial" ] || exit; done
-            find wal -type f -name '[0-9A-F]*' ! -name '*.partial' ! -name '*.tmp' >"$steps/files" && link_into "$staged/wal" <"$steps/files" || exit
+            find wal -type f -name '[0-9A-F]*' ! -name '*.partial' ! -name '*.tmp' >"$steps/files" &&
+              link_into "$staged/wal" <"$steps/files" || exit
             for partial in "$staged"/wal/*.partial; do [ ! -e "$${partial%.partial}" ] || rm "$partial"; done
             [ -d objects ] || exit 0
-            find objects -type f -name '*.json' >"$steps/files" && sed 'p;s/\.json$//' "$steps/files" | link_into "$staged/objects"
+            find objects -type f -name '*.json' >"$steps/files" &&
+              sed 'p;s/\.json$//' "$steps/files" | link_into "$staged/objects"
           )
-          snapshot_stream() { # STREAM
+
+          snapshot_stream() {
             (RESERVE_MIB=$least_reserve; room "$BACKUP_MOUNT") && stage "$1" || return
             until=$(field time "$staged/mark.json")
             seconds "$until" >/dev/null || { echo "its mark.json has no time" >&2; return 1; }
-            snapshot "$steps/stream-summary" --ignore-ctime --tag "gvfx-stream,stream:$1,base:$(base_of "$1"),until:$until" "$staged" "$data/cluster" || return
+            snapshot "$steps/stream-summary" --ignore-ctime \
+              --tag "gvfx-stream,stream:$1,base:$(base_of "$1"),until:$until" \
+              "$staged" "$data/cluster" || return
             echo "$until" >"$steps/point"
           }
-          store_stream() { # STREAM
+
+          store_stream() {
             snapshot_stream "$1" 2>"$errors"
             outcome=$?
             rm -rf "$staged"
             [ "$outcome" = 0 ] || warn stream-warning "the stream $1 cannot be stored"
             return "$outcome"
           }
-          store_rest() { # STREAM: unless its mark is stored, or it has no base and so restores nothing
+
+          store_rest() {
             [ -n "$(base_of "$1")" ] || return 0
-            awk -v run="$(base_of "$1")" -v until="$(field time "$streams/$1/mark.json")" '$3 == "stream" && $4 == run && $7 == until { found = 1 } END { exit !found }' "$steps/local" || store_stream "$1"
+            awk -v run="$(base_of "$1")" -v until="$(field time "$streams/$1/mark.json")" \
+              '$3 == "stream" && $4 == run && $7 == until { found = 1 } END { exit !found }' "$steps/local" ||
+              store_stream "$1"
           }
-          # A folder that sorts after the current one is a stream that is just beginning.
-          finished() { # STREAM
+
+          finished() {
             [ "$NODE" != "$DATA_NODE" ] || return 0
             [ "$1" != "$(current_stream)" ] || return 1
-            [ -e "$streams/$1/ended" ] || [ "$(printf '%s\n' "$1" "$(current_stream)" | LC_ALL=C sort | head -n 1)" = "$1" ]
+            [ -e "$streams/$1/ended" ] ||
+              [ "$(printf '%s\n' "$1" "$(current_stream)" | LC_ALL=C sort | head -n 1)" = "$1" ]
           }
+
           retire_streams() {
             for folder in "$streams"/*/; do
               id=$(basename "$folder")
               [ -d "$folder" ] && finished "$id" && store_rest "$id" && [ ! -e "$damaged" ] || continue
               [ "$id" != "$(current_stream)" ] || rm -f "$streams/current"
-              # Without its base, a half-deleted folder is neither stored nor restored.
               rm -f "$folder/base" && rm -rf "$folder"
             done
           }
-          link_time() { # STREAM: prints the earliest time that the base restores with it
+
+          link_time() {
             start=$(sed -n 's/^START WAL LOCATION: \([^ ]*\) .*/\1/p' "$data/postgres/backup_label")
-            [ "$(field systemIdentifier "$streams/$1/stream.json") $(field timeline "$streams/$1/stream.json")" = "$(fact systemIdentifier) $(fact timeline)" ] ||
+            [ "$(field systemIdentifier "$streams/$1/stream.json") $(field timeline "$streams/$1/stream.json")" = \
+              "$(fact systemIdentifier) $(fact timeline)" ] ||
               { echo "it belongs to another Postgres cluster or timeline" >&2; return 1; }
-            reaches "$start" "$(field startLsn "$streams/$1/stream.json")" || { echo "it began after the base backup" >&2; return 1; }
+            reaches "$start" "$(field startLsn "$streams/$1/stream.json")" ||
+              { echo "it began after the base backup" >&2; return 1; }
             marks=0
             seen=
             patience=$(($(date +%s) + MAX_LAG_SECONDS))
@@ -770,7 +830,8 @@ job "gvfx-backup" {
               if [ "$time" != "$seen" ] && reaches "$(field lsn "$steps/mark")" "$(fact endLsn)"; then seen=$time; marks=$((marks + 1)); fi
               if [ "$marks" -gt 3 ]; then
                 segment=$streams/$1/wal/$(start_segment)
-                [ -e "$segment.partial" ] || [ -e "$segment" ] || { echo "it lacks the WAL segment $(start_segment)" >&2; return 1; }
+                [ -e "$segment.partial" ] || [ -e "$segment" ] ||
+                  { echo "it lacks the WAL segment $(start_segment)" >&2; return 1; }
                 echo "$time"
                 return
               fi
@@ -779,11 +840,13 @@ job "gvfx-backup" {
             echo "its mark does not advance" >&2
             return 1
           }
+
           start_segment() { sed -n 's/^START WAL LOCATION: .*(file \([0-9A-F]*\)).*/\1/p' "$data/postgres/backup_label"; }
-          store_base() { # STREAM, which had a mark before the base began; or nothing
-            # restic skips a missing path and still reports success.
+
+          store_base() {
             for part in postgres/backup_manifest objects objects.jsonl cluster manifest.json; do
-              [ -e "$data/$part" ] || fail "$part is missing from the run, so nothing is stored: see the logs of the tasks database and collect"
+              [ -e "$data/$part" ] ||
+                fail "$part is missing from the run, so nothing is stored: see the logs of the tasks database and collect"
             done
             room "$BACKUP_MOUNT" 2>/dev/null || free_space
             run "not enough disk space for another backup" room "$BACKUP_MOUNT"
@@ -797,40 +860,51 @@ job "gvfx-backup" {
             else
               warn stream-warning "the stream $1 does not continue the base backup"
             fi
-            run "the backup cannot be stored" snapshot "$steps/base-summary" --tag "$tags" "$data/postgres" "$data/objects" "$data/objects.jsonl" "$data/cluster" "$data/manifest.json"
+            run "the backup cannot be stored" snapshot "$steps/base-summary" --tag "$tags" \
+              "$data/postgres" "$data/objects" "$data/objects.jsonl" "$data/cluster" "$data/manifest.json"
           }
-          # gvfx data backups reads these copies, which saves it a restic call per snapshot.
+
           cache_manifest() {
             cached=$BACKUP_MOUNT/manifests/$(awk -v run="$NOMAD_ALLOC_ID" '$3 == "base" && $4 == run { print $1; exit }' "$steps/local").json
             mkdir -p "$BACKUP_MOUNT/manifests" && cp "$data/manifest.json" "$cached.new" && mv "$cached.new" "$cached"
           }
-          adopt_base() { # STREAM
+
+          adopt_base() {
             folder=$streams/$1
             if [ "$(base_of "$1")" != "$NOMAD_ALLOC_ID" ]; then
-              # The old base's range must reach the new one's.
               store_rest "$1"
-              echo "$NOMAD_ALLOC_ID" >"$folder/base.new" && sync "$folder/base.new" && mv "$folder/base.new" "$folder/base" && sync "$folder" || return
+              echo "$NOMAD_ALLOC_ID" >"$folder/base.new" && sync "$folder/base.new" &&
+                mv "$folder/base.new" "$folder/base" && sync "$folder" || return
             fi
-            (cd "$folder/wal" && ls | awk -v first="$(start_segment)" '/^[0-9A-F]+$/ && length($0) == 24 && "x" $0 < "x" first' | xargs -r rm -f)
-            # What was mirrored before the base began is in the base. An object counts while its .json exists.
-            [ ! -d "$folder/objects" ] || (cd "$folder/objects" && find . -type f -name '*.json' ! -newer "$steps/before-base" | sed 'p;s/\.json$//' | xargs -r rm -f)
+            (cd "$folder/wal" && ls |
+              awk -v first="$(start_segment)" '/^[0-9A-F]+$/ && length($0) == 24 && "x" $0 < "x" first' | xargs -r rm -f)
+            [ ! -d "$folder/objects" ] || (cd "$folder/objects" &&
+              find . -type f -name '*.json' ! -newer "$steps/before-base" | sed 'p;s/\.json$//' | xargs -r rm -f)
             prune_is_due
             store_stream "$1" && echo "$1" >"$steps/stream"
           }
+
           set +e
-          warn() { # FILE WHAT: with the last line of the errors
+
+          warn() {
             cat "$errors" >&2
             printf '%s: %s\n' "$2" "$(tail -n 1 "$errors")" >>"$steps/$1"
           }
+
           new_step() { deadline=$(($(date +%s) + $${1:-1} * STEP_SECONDS)); }
+
           in_time() { [ "$(date +%s)" -lt "$deadline" ] || fail "$1"; sleep 0.2; }
+
           plan() { printf 'backup=%s\nreserveMib=%s\nstream=%s\n' "$1" "$RESERVE_MIB" "$2" >"$steps/plan.new" && mv "$steps/plan.new" "$steps/plan"; }
+
           planned() { sed -n "s/^$1=//p" "$steps/plan"; }
+
           local=$RESTIC_REPOSITORY
           damaged=$BACKUP_MOUNT/damaged
           with_cache=--cache-dir=$BACKUP_MOUNT/cache
           cache=$with_cache
-          export AWS_ACCESS_KEY_ID="$${BACKUP_S3_KEY_ID:-}" AWS_SECRET_ACCESS_KEY="$${BACKUP_S3_SECRET_KEY:-}" AWS_DEFAULT_REGION="$${S3_REGION:-}"
+          export AWS_ACCESS_KEY_ID="$${BACKUP_S3_KEY_ID:-}" AWS_SECRET_ACCESS_KEY="$${BACKUP_S3_SECRET_KEY:-}" \
+            AWS_DEFAULT_REGION="$${S3_REGION:-}"
           least_reserve=$RESERVE_MIB
           [ "$NODE" != "$DATA_NODE" ] || RESERVE_MIB=$DATA_NODE_RESERVE_MIB
           short=no
@@ -853,7 +927,6 @@ job "gvfx-backup" {
           fi
           [ -e "$steps/began" ] || date +%s >"$steps/began"
           began=$(cat "$steps/began")
-          # Nomad renders a rotated key into the file while a run is under way. The run keeps the key that it started with.
           run_key=$RESTIC_PASSWORD_FILE.$$
           trap 'rm -f "$run_key" "$run_key.former"' EXIT
           run "the backup key cannot be read" cp "$RESTIC_PASSWORD_FILE" "$run_key"
@@ -865,7 +938,8 @@ job "gvfx-backup" {
             run "a repository cannot be created on the backup volume" create_local
             : >"$steps/new-repository"
           fi
-          run "the repository on the backup volume does not open with the current key (ops/backup)" open_repository "$steps/config"
+          run "the repository on the backup volume does not open with the current key (ops/backup)" \
+            open_repository "$steps/config"
           field id "$steps/config" | grep . >"$steps/repository" || fail "the repository on the backup volume has no id"
           [ ! -e "$BACKUP_MOUNT/accept-repository" ] || : >"$steps/accepted"
           run "the repository on the backup volume cannot be listed" list "$steps/local"
@@ -891,10 +965,8 @@ job "gvfx-backup" {
           fi
 
           if [ ! -e "$steps/stored" ]; then
-            # The copy, its verification and the objects are a step each.
             new_step 3
             until [ -e "$steps/collected" ]; do
-              # Nomad restarts the task that found the disk full.
               if [ "$short" = no ] && grep -qs "MiB are free" "$steps/failed"; then short=yes; free_space; fi
               in_time "the base backup was not collected in time: see the logs of the tasks database and collect"
             done

@@ -151,20 +151,20 @@ job "gvfx-gateway" {
             log stdout format raw local0 info
             maxconn 4096
             stats socket ipv4@127.0.0.1:9999 level admin
-            # A stopping gateway drains as long as the longest call lasts.
+            # A stopping gateway drains for at most the duration of the longest request.
             hard-stop-after 20m
 
           resolvers consul
             nameserver node "$${GVFX_DNS}:53"
             accepted_payload_size 8192
-            # Asked every second, held for one: a new allocation is used within two seconds, and
-            # with it replacing backends failed 0 of 6,690 requests (measured).
+            # Resolve every second and cache for one, so a new allocation is used within two seconds.
+            # Measured: 0 of 6,690 requests failed while backends were replaced.
             timeout resolve 1s
             timeout retry 1s
             hold valid 1s
             hold obsolete 0s
-            # Consul stalled for 60 s: 5,704 of 13,546 requests failed with the default holds, none of
-            # 13,170 with these (measured). Health checks still take dead servers out.
+            # Keep the last records while Consul is unavailable. Health checks still remove dead servers.
+            # Measured during a 60 s Consul stall: 5,704 of 13,546 requests failed with the defaults, 0 of 13,170 with these.
             hold timeout 24h
             hold refused 24h
             hold other 24h
@@ -175,10 +175,10 @@ job "gvfx-gateway" {
             option httplog
             option dontlognull
             option forwardfor
-            # A refused connection goes to another allocation at once, not to the same one after a second.
+            # Retry a refused connection on another allocation immediately, instead of on the same one after a second.
             option redispatch 1
-            # A call in flight is a connection, and nothing else is: an allocation that drains waits until it has
-            # none left. Kept alive, an idle connection would hold it until the ceiling of its drain.
+            # Close server connections after each response. A draining allocation waits until it has no connections,
+            # so an idle keep-alive connection would hold it until its kill timeout.
             option http-server-close
             http-reuse never
             timeout connect 2s
@@ -186,21 +186,20 @@ job "gvfx-gateway" {
             timeout http-request 10s
             timeout http-keep-alive 30s
             timeout queue 5s
-            # Ordinary calls; long ones are named in each backend.
+            # The default for ordinary requests. Each backend overrides it for its long routes.
             timeout server 50s
             timeout tunnel 1h
             retries 3
-            # A refused connection carried no request and is tried elsewhere for any method. The others
-            # may repeat a request, which each frontend switches off for all but safe methods. A read that
-            # one copy fails is asked of another: a version that fails half of its requests is half an
-            # outage for reads otherwise (27 of 100 failed in the lab while it rolled out, 1 of 100 with it).
+            # A refused connection carried no request, so it is retried for any method. The other conditions can repeat
+            # a request, so each frontend disables them for unsafe methods. Retrying reads on another replica masks a version
+            # that fails half of its requests. Measured in a lab rollout: 27 of 100 reads failed without retries, 1 with them.
             retry-on conn-failure empty-response response-timeout 500 502 503 504
             default-server check inter 1s fall 2 rise 1 resolvers consul resolve-prefer ipv4 init-addr none
 
           frontend frontend
             bind :3000
             monitor-uri /.gvfx/gateway
-            # Orders are placed by API calls: a replayed one trades twice.
+            # Never retry a write: a replayed order would trade twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
@@ -231,14 +230,14 @@ job "gvfx-gateway" {
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request could open a position. Fix: gvfx trading resume"}' if halted !safe_method opens_position
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a path without encoded characters or dots."}' if halted !safe_method !plain_path
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a valid Host header."}' if halted !safe_method odd_host
-            # A dashboard that was opened before the halt saves the kill switch as off.
+            # A page loaded before the halt would save the kill switch as off.
             acl saves_config path -i -m reg /+agent/+config/*$
             http-request wait-for-body time 5s if halted !safe_method saves_config
             acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume"}' if halted !safe_method saves_config clears_kill_switch
             http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
-            # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
+            # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
             http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side safe_method
             http-request set-var(txn.sections) str(sections),map(/local/switches.map,closed)
@@ -260,7 +259,7 @@ job "gvfx-gateway" {
           backend frontend_nomad
             balance leastconn
             option httpchk
-            # HTTP/1.1 with a host, as callers come: without one, a service that reads its URL answers 500 (seen in the lab).
+            # Send HTTP/1.1 with a Host header, as clients do. Without it, a service that parses its URL returns 500.
             http-check send meth GET uri / ver HTTP/1.1 hdr Host gvfx-frontend.service.consul
             http-response set-header x-gvfx-side nomad
             server-template frontend 1-6 _gvfx-frontend-alloc._tcp.service.consul
@@ -277,7 +276,7 @@ job "gvfx-gateway" {
           frontend api
             bind :8787
             monitor-uri /.gvfx/gateway
-            # Orders are placed by API calls: a replayed one trades twice.
+            # Never retry a write: a replayed order would trade twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
@@ -308,17 +307,17 @@ job "gvfx-gateway" {
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request could open a position. Fix: gvfx trading resume"}' if halted !safe_method opens_position
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a path without encoded characters or dots."}' if halted !safe_method !plain_path
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a valid Host header."}' if halted !safe_method odd_host
-            # A dashboard that was opened before the halt saves the kill switch as off.
+            # A page loaded before the halt would save the kill switch as off.
             acl saves_config path -i -m reg /+agent/+config/*$
             http-request wait-for-body time 5s if halted !safe_method saves_config
             acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume"}' if halted !safe_method saves_config clears_kill_switch
             http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
-            # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
+            # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
             http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side safe_method
-            # So may a backfill, which touches no order.
+            # A backfill may also select its side, because it does not affect orders.
             http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side { method POST } { path /ingestion/bingx/backfill }
             use_backend api_unchecked if { var(txn.traffic) -m str nomad } safe_method { nbsrv(api_nomad) eq 0 }
             use_backend api_nomad if { var(txn.traffic) -m str nomad }
@@ -327,7 +326,7 @@ job "gvfx-gateway" {
           backend api_nomad
             balance leastconn
             option httpchk
-            # HTTP/1.1 with a host, as callers come: without one, a service that reads its URL answers 500 (seen in the lab).
+            # Send HTTP/1.1 with a Host header, as clients do. Without it, a service that parses its URL returns 500.
             http-check send meth GET uri /health ver HTTP/1.1 hdr Host gvfx-api.service.consul
             http-request set-timeout server 20m if { method POST } { path -m reg ^/sync/tradingview$ }
             http-request set-timeout server 20m if { method POST } { path -m reg ^/enrichment/run$ }
@@ -390,7 +389,7 @@ job "gvfx-gateway" {
           frontend rl-service
             bind :9101
             monitor-uri /.gvfx/gateway
-            # Orders are placed by API calls: a replayed one trades twice.
+            # Never retry a write: a replayed order would trade twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
@@ -412,7 +411,7 @@ job "gvfx-gateway" {
             # The app allows any origin to read its responses, and its frontend adds the API token.
             http-response del-header access-control-allow-origin if foreign_origin
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
-            # A read may name its side, to test it before users are sent there. Writes follow the traffic switch.
+            # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
             http-request set-var(txn.traffic) req.hdr(x-gvfx-side) if names_side safe_method
             http-request use-service prometheus-exporter if { path /.gvfx/metrics }
@@ -423,7 +422,7 @@ job "gvfx-gateway" {
           backend rl-service_nomad
             balance leastconn
             option httpchk
-            # HTTP/1.1 with a host, as callers come: without one, a service that reads its URL answers 500 (seen in the lab).
+            # Send HTTP/1.1 with a Host header, as clients do. Without it, a service that parses its URL returns 500.
             http-check send meth GET uri /health ver HTTP/1.1 hdr Host gvfx-rl-service.service.consul
             http-request set-timeout server 20m if { method POST } { path -m reg ^/evaluations$ }
             http-request set-timeout server 20m if { method POST } { path -m reg ^/datasets/preview$ }
@@ -460,6 +459,7 @@ job "gvfx-gateway" {
           set -uo pipefail
           child=""
           stopping=""
+
           stop() {
             stopping=$1
             if [ -n "$child" ]; then kill -s "$1" "$child" 2>/dev/null; fi
@@ -469,12 +469,9 @@ job "gvfx-gateway" {
 
           haproxy -db -f /local/haproxy.cfg &
           child=$!
-          # A signal that came before HAProxy was there.
           if [ -n "$stopping" ]; then stop "$stopping"; fi
-          # A command to an admin socket that has just closed fails; it must not end the gateway.
           trap '' PIPE
 
-          # Sends one command to the admin socket and puts the answer in $answer. Only builtins: a signal waits for one second at most.
           ask() {
             answer=""
             { exec 3<>/dev/tcp/127.0.0.1/9999; } 2>/dev/null || return 1
@@ -482,18 +479,17 @@ job "gvfx-gateway" {
             IFS= read -r -d "" -t 1 answer <&3
             local status=$?
             exec 3>&-
-            # Above 128: no end of the answer within the second.
             [ "$status" -le 128 ]
           }
 
           refused=""
+
           apply_switches() {
             local key value now
             ask "show map /local/switches.map" || return 1
             now=$answer
             while read -r key value; do
               if [ -z "$key" ] || [[ $now == *" $key $value"$'\n'* ]]; then continue; fi
-              # It becomes part of a command.
               if [[ ! $value =~ ^[a-z]+$ ]]; then
                 if [ "$refused" != "$value" ]; then echo "gateway: $key is unchanged: '$value' is not one word; write the Consul key again" >&2; fi
                 refused=$value

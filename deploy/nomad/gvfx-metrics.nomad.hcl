@@ -616,26 +616,8 @@ job "gvfx-metrics" {
       }
 
       template {
-        destination          = "local/screen/format.mjs"
-        data                 = file("runtime/screen/format.mjs")
-        env                  = false
-        perms                = "0644"
-        change_mode          = "noop"
-        error_on_missing_key = true
-      }
-
-      template {
-        destination          = "local/screen/graph.mjs"
-        data                 = file("runtime/screen/graph.mjs")
-        env                  = false
-        perms                = "0644"
-        change_mode          = "noop"
-        error_on_missing_key = true
-      }
-
-      template {
         destination          = "local/screen/index.html"
-        data                 = file("runtime/screen/index.html")
+        data                 = file("runtime/dashboard.html")
         env                  = false
         perms                = "0644"
         change_mode          = "noop"
@@ -644,7 +626,7 @@ job "gvfx-metrics" {
 
       template {
         destination          = "local/screen/screen.css"
-        data                 = file("runtime/screen/screen.css")
+        data                 = file("runtime/dashboard.css")
         env                  = false
         perms                = "0644"
         change_mode          = "noop"
@@ -653,25 +635,7 @@ job "gvfx-metrics" {
 
       template {
         destination          = "local/screen/screen.mjs"
-        data                 = file("runtime/screen/screen.mjs")
-        env                  = false
-        perms                = "0644"
-        change_mode          = "noop"
-        error_on_missing_key = true
-      }
-
-      template {
-        destination          = "local/screen/state.mjs"
-        data                 = file("runtime/screen/state.mjs")
-        env                  = false
-        perms                = "0644"
-        change_mode          = "noop"
-        error_on_missing_key = true
-      }
-
-      template {
-        destination          = "local/screen/timeline.mjs"
-        data                 = file("runtime/screen/timeline.mjs")
+        data                 = file("runtime/dashboard.mjs")
         env                  = false
         perms                = "0644"
         change_mode          = "noop"
