@@ -78,12 +78,12 @@ export function synthesize(environment: Environment, outdir?: string): void {
 
 /**
  * Writes an environment's stacks to its own output directory, and prepares their Terraform working directories.
- * @param asked the directory in which cdktf expects the stacks; omit it when cdktf is not the caller
+ * @param cdktfOutdir the directory in which cdktf expects the stacks; omit it when cdktf is not the caller
  * @returns the environment's output directory
  * @throws Error if a guardrail is violated, in which case no stack is left in the directory
  */
-export function synthesizeInPlace(environment: Environment, asked?: string): string {
-  const folder = writeInPlace(environment.name, (outdir) => synthesize(environment, outdir), asked);
+export function synthesizeInPlace(environment: Environment, cdktfOutdir?: string): string {
+  const folder = writeInPlace(environment.name, (outdir) => synthesize(environment, outdir), cdktfOutdir);
   forgetOtherStates(folder, STACK_IDS, otherBackends(environment.name));
   makeStatesPrivate(environment, folder);
   for (const stack of STACK_IDS) setPlanRefusal(join(folder, "stacks", stack), findMissingState(environment, stack));
@@ -95,16 +95,17 @@ export function synthesizeInPlace(environment: Environment, asked?: string): str
  * reference.
  */
 export function synthesizeGuarded(app: App): void {
-  const texts = () => stackFiles(app.outdir).map((file) => [basename(dirname(file)), join(app.outdir, file)] as const);
+  const stackFilePaths = () =>
+    stackFiles(app.outdir).map((file) => [basename(dirname(file)), join(app.outdir, file)] as const);
   try {
     app.synth();
   } catch (error) {
     // Remove the stacks written before the error and those from the previous synth, so that none can be deployed by
     // mistake.
-    for (const [, file] of texts()) rmSync(file);
+    for (const [, file] of stackFilePaths()) rmSync(file);
     throw error;
   }
-  const stacks = texts().map(([stackId, file]) => [stackId, readFileSync(file, "utf8")] as const);
+  const stacks = stackFilePaths().map(([stackId, file]) => [stackId, readFileSync(file, "utf8")] as const);
   const violations = [
     ...stacks.flatMap(([stackId, text]) => secretsInSynthesized(stackId, text)),
     ...danglingReferences(stacks),

@@ -13,16 +13,16 @@ const { commit, scheduled } = require("./test-sets.cjs");
 const ROOT = join(__dirname, "..");
 const SETS = { ...commit, ...scheduled };
 /** Cache of the test files that each npm script selects. @type {Record<string, string[]>} */
-const listed = {};
+const filesByScript = {};
 
 /** @param {string} name @returns {string[]} the set's files, relative to the repository */
 function listFiles(name) {
   const { script, only = [""], except = [] } = SETS[name];
-  listed[script] ??= JSON.parse(
+  filesByScript[script] ??= JSON.parse(
     execFileSync("npm", ["run", "--silent", script, "--", "--listTests", "--json"], { cwd: ROOT, encoding: "utf8" }),
   ).map((file) => relative(ROOT, file));
   const matches = (file, prefixes) => prefixes.some((prefix) => file.startsWith(`__tests__/${prefix}`));
-  return listed[script].filter((file) => matches(file, only) && !matches(file, except)).sort();
+  return filesByScript[script].filter((file) => matches(file, only) && !matches(file, except)).sort();
 }
 
 /** @param {string} name @param {string} output file for Jest's report @returns {{ ok: boolean, lines: string[] }} */

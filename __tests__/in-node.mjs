@@ -26,7 +26,7 @@ extensions[".ts"] = (module, path) => {
 };
 
 // This module reads the working folder on load, so it must load before a test changes folder.
-require("../environments/place");
+require("../environments/source-root");
 
 // cdktf records a stack trace for every token and resolves it through source maps. That takes a tenth of the tests'
 // time, and no test reads it.

@@ -1,7 +1,7 @@
 /** Loads the `.sh` files that are sent to nodes and containers. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { SOURCES } from "../environments/place";
+import { SOURCE_ROOT } from "../environments/source-root";
 
 const PLACEHOLDER = /@@([A-Z][A-Z0-9_]*)@@/g;
 const COMMENT_LINE = /^[ \t]*#(?: .*)?\n/gm;
@@ -19,7 +19,7 @@ export function stripShellComments(source: string): string {
  */
 export function loadShellScript(path: string, values: Readonly<Record<string, string | number>> = {}): string {
   // Git on Windows may check a file out with CRLF, which a shell reads as part of each command.
-  const source = readFileSync(join(SOURCES, path), "utf8").replace(/^\uFEFF|\r(?=\n)/g, "");
+  const source = readFileSync(join(SOURCE_ROOT, path), "utf8").replace(/^\uFEFF|\r(?=\n)/g, "");
   const unused = new Set(Object.keys(values));
   const script = stripShellComments(source).replace(PLACEHOLDER, (placeholder, name: string) => {
     if (values[name] === undefined) throw new Error(`${path}: no value was given for ${placeholder}`);

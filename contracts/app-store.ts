@@ -15,10 +15,10 @@ export const STORE_SWITCHES = {
 export type StoreSwitch = (typeof STORE_SWITCHES)[keyof typeof STORE_SWITCHES];
 
 /** Values that the app parses as false. */
-const OFF = ["", "0", "false", "no", "off"];
+const FALSE_VALUES = ["", "0", "false", "no", "off"];
 
 /** Returns whether the app parses the value of a boolean variable as true. An unset variable is false. */
-export const isOn = (value: string | undefined): boolean => !OFF.includes((value ?? "").trim().toLowerCase());
+export const isOn = (value: string | undefined): boolean => !FALSE_VALUES.includes((value ?? "").trim().toLowerCase());
 
 /**
  * Returns whether the app, as the platform runs it, stores the data that `key` controls in Postgres.

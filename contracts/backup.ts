@@ -61,25 +61,25 @@ export function clusterSnapshotPath(of: ClusterSnapshot): string {
 
 export const MANIFEST_VERSION = 1;
 
-const time = z.iso.datetime();
-const amount = z.number().int().nonnegative();
+const isoTime = z.iso.datetime();
+const nonNegativeInteger = z.number().int().nonnegative();
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const lsn = z.string().regex(/^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/);
 
 const bucketSchema = z.object({
-  objects: amount,
-  bytes: amount,
+  objects: nonNegativeInteger,
+  bytes: nonNegativeInteger,
   /**
    * Number of included objects that were deleted after the Postgres backup began. Restored rows may still refer to
    * them.
    */
-  deletedSinceStart: amount,
+  deletedSinceStart: nonNegativeInteger,
   /** SHA-256 of the bucket's inventory lines, sorted bytewise by object key. */
   digest: sha256,
 });
 
 const clusterSnapshotSchema = z.discriminatedUnion("taken", [
-  z.object({ taken: z.literal(true), bytes: amount, sha256 }),
+  z.object({ taken: z.literal(true), bytes: nonNegativeInteger, sha256 }),
   /** `reason` tells the operator what prevented the snapshot and where to enable it. */
   z.object({ taken: z.literal(false), reason: z.string().min(1) }),
 ]);
@@ -90,8 +90,8 @@ export const backupManifestSchema = z.object({
   namespace: z.string().min(1),
   /** Id of the Nomad allocation that made the backup. */
   run: z.string().min(1),
-  startedAt: time,
-  finishedAt: time,
+  startedAt: isoTime,
+  finishedAt: isoTime,
   postgres: z.object({
     /** Version reported by the Postgres server, for example "17.6". */
     version: z.string().min(1),
@@ -103,10 +103,10 @@ export const backupManifestSchema = z.object({
     /** WAL position at which recovery of the base backup ends. The restored data is consistent as of this position. */
     endLsn: lsn,
     /** The backup contains every transaction committed before `startedAt`, and none committed after `finishedAt`. */
-    startedAt: time,
-    finishedAt: time,
-    files: amount,
-    bytes: amount,
+    startedAt: isoTime,
+    finishedAt: isoTime,
+    files: nonNegativeInteger,
+    bytes: nonNegativeInteger,
     /** SHA-256 of Postgres's backup_manifest, which holds the checksum of every file. */
     manifestSha256: sha256,
   }),
@@ -119,7 +119,7 @@ export type BackupManifest = z.infer<typeof backupManifestSchema>;
 export const inventoryLineSchema = z.object({
   bucket: z.string(),
   key: z.string(),
-  size: amount,
+  size: nonNegativeInteger,
   sha256,
   contentType: z.string().optional(),
   /** Set if the object was deleted after the Postgres backup began. */

@@ -6,7 +6,7 @@
 const keys = (text: string): readonly string[] => text.trim().split(/\s+/);
 
 /** Variables whose value must be greater than 0. */
-const POSITIVE = keys(`
+const POSITIVE_KEYS = keys(`
   TRADINGVIEW_BROWSER_TIMEOUT_MS TRADINGVIEW_HTTP_TIMEOUT_MS TRADINGVIEW_SYNC_INTERVAL_MIN SYNC_CONCURRENCY
   TELEGRAM_API_ID TELEGRAM_SYNC_LIMIT TELEGRAM_INGEST_INTERVAL_MIN NEWS_SYNC_LIMIT PORT BINGX_RECV_WINDOW
   EXCHANGE_METADATA_TTL_SEC TIMESCALE_POOL_MAX BINGX_MARKET_DATA_INTERVAL_MIN BINGX_FULL_BACKFILL_MAX_BATCHES
@@ -20,7 +20,7 @@ const POSITIVE = keys(`
   RL_PPO_FEEDBACK_TIMESTEPS RL_FEATURE_OOD_ZSCORE_LIMIT RL_FEATURE_MAX_FRESHNESS_SEC
 `);
 
-const NOT_NEGATIVE = keys(`
+const NON_NEGATIVE_KEYS = keys(`
   TRADINGVIEW_SCROLL_PAGES TRADINGVIEW_SCROLL_DELAY_MS TRADINGVIEW_RECENT_DAYS TRADINGVIEW_INCOMPLETE_RETRY_MAX
   TRADINGVIEW_INCOMPLETE_RETRY_DELAY_MS SYNC_DELAY_MS INGESTION_DEFAULT_REFRESH_SECONDS
   INGESTION_DEFAULT_BACKOFF_BASE_SECONDS INGESTION_DEFAULT_BACKOFF_MAX_SECONDS INGESTION_RUN_TIMEOUT_MIN
@@ -34,7 +34,7 @@ const NOT_NEGATIVE = keys(`
 `);
 
 /** Variables whose value is a ratio from 0 to 1. */
-const SHARES = keys(`
+const RATIO_KEYS = keys(`
   DRIFT_CONFIDENCE_BASELINE DRIFT_CONFIDENCE_DELTA RL_ONLINE_LEARNING_MIN_WIN_RATE RL_ONLINE_LEARNING_MAX_DRAWDOWN
   RL_ONLINE_LEARNING_CANARY_MAX_DRAWDOWN RL_PPO_FEEDBACK_HARD_RATIO
 `);
@@ -46,9 +46,9 @@ interface Range {
 }
 
 export const ENV_RANGES: readonly Range[] = [
-  { keys: POSITIVE, test: (value) => Number(value) > 0, expected: "a number above 0" },
-  { keys: NOT_NEGATIVE, test: (value) => Number(value) >= 0, expected: "0 or more" },
-  { keys: SHARES, test: (value) => Number(value) >= 0 && Number(value) <= 1, expected: "a ratio from 0 to 1" },
+  { keys: POSITIVE_KEYS, test: (value) => Number(value) > 0, expected: "a number above 0" },
+  { keys: NON_NEGATIVE_KEYS, test: (value) => Number(value) >= 0, expected: "0 or more" },
+  { keys: RATIO_KEYS, test: (value) => Number(value) >= 0 && Number(value) <= 1, expected: "a ratio from 0 to 1" },
   {
     keys: ["RL_ONLINE_LEARNING_INTERVAL"],
     test: (value) => /^\d+[mhdwM]$/.test(value),

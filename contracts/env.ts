@@ -7,10 +7,10 @@ import { ENV_RANGES } from "./env-ranges";
 import type { AppService } from "./services";
 
 export type EnvKind = "string" | "url" | "int" | "number" | "boolean" | "csv" | "enum";
-type Row = (typeof ENV_CATALOG)[number];
+type CatalogEntry = (typeof ENV_CATALOG)[number];
 
 /** Name of an environment variable in the app's contract. */
-export type EnvKey = Row["key"];
+export type EnvKey = CatalogEntry["key"];
 
 export interface EnvEntry {
   readonly key: string;
@@ -67,28 +67,29 @@ export const REFUSED_IN_PRODUCTION: readonly string[] = [
   "TRADINGVIEW_HTML_PATH",
   "TELEGRAM_MESSAGES_PATH",
 ];
-const OFF = new Set(["", "0", "false", "no", "off"]);
+const FALSE_VALUES = new Set(["", "0", "false", "no", "off"]);
 
 /** Returns the contract entries of the environment variables that a service reads. */
 export function entriesFor(service: AppService): EnvEntry[] {
   return ENV_CONTRACT.filter((e) => e.services.includes(service));
 }
 
-const EXPECTED: Readonly<Record<EnvKind, { readonly test: (v: string) => boolean; readonly expected: string }>> = {
-  string: { test: (v) => v.length > 0, expected: "a non-empty string; omit the key to unset it" },
-  url: { test: isUrl, expected: 'an absolute URL, for example "http://gvfx-api.service.consul:8787"' },
-  int: {
-    test: (v) => /^-?\d+$/.test(v) && Number.isSafeInteger(Number(v)),
-    expected: 'a whole number, for example "30"',
-  },
-  number: { test: (v) => /^-?\d+(\.\d+)?$/.test(v), expected: 'a decimal number, for example "0.35"' },
-  boolean: { test: (v) => v === "true" || v === "false", expected: '"true" or "false"' },
-  csv: {
-    test: (v) => v.split(",").every((part) => part.length > 0 && part.trim() === part),
-    expected: 'a comma-separated list without spaces, for example "BTC-USDT,ETH-USDT"',
-  },
-  enum: { test: (v) => v.length > 0, expected: "one of the values that the app accepts" },
-};
+const KIND_VALIDATORS: Readonly<Record<EnvKind, { readonly test: (v: string) => boolean; readonly expected: string }>> =
+  {
+    string: { test: (v) => v.length > 0, expected: "a non-empty string; omit the key to unset it" },
+    url: { test: isUrl, expected: 'an absolute URL, for example "http://gvfx-api.service.consul:8787"' },
+    int: {
+      test: (v) => /^-?\d+$/.test(v) && Number.isSafeInteger(Number(v)),
+      expected: 'a whole number, for example "30"',
+    },
+    number: { test: (v) => /^-?\d+(\.\d+)?$/.test(v), expected: 'a decimal number, for example "0.35"' },
+    boolean: { test: (v) => v === "true" || v === "false", expected: '"true" or "false"' },
+    csv: {
+      test: (v) => v.split(",").every((part) => part.length > 0 && part.trim() === part),
+      expected: 'a comma-separated list without spaces, for example "BTC-USDT,ETH-USDT"',
+    },
+    enum: { test: (v) => v.length > 0, expected: "one of the values that the app accepts" },
+  };
 
 function isUrl(value: string): boolean {
   try {
@@ -102,7 +103,7 @@ function isUrl(value: string): boolean {
 export function valueError(entry: EnvEntry, value: string): string | undefined {
   const allowed = entry.kind === "enum" ? ENUM_VALUES[entry.key] : undefined;
   if (allowed) return allowed.includes(value) ? undefined : `is "${value}"; use one of ${allowed.join(", ")}`;
-  const { test, expected } = EXPECTED[entry.kind];
+  const { test, expected } = KIND_VALIDATORS[entry.kind];
   if (!test(value)) return `is "${value}", which is not of kind ${entry.kind}; use ${expected}`;
   const range = ENV_RANGES.find(({ keys }) => keys.includes(entry.key));
   return !range || range.test(value)
@@ -143,7 +144,7 @@ function productionErrors(env: EnvSpec): string[] {
     return source && source.from !== "secret" ? source.value : undefined;
   };
   if (text("NODE_ENV") !== "production") return [];
-  const errors = REFUSED_IN_PRODUCTION.filter((key) => text(key) !== undefined && !OFF.has(text(key)!)).map(
+  const errors = REFUSED_IN_PRODUCTION.filter((key) => text(key) !== undefined && !FALSE_VALUES.has(text(key)!)).map(
     (key) => `${key} is set while NODE_ENV is production: the app refuses to start; remove it`,
   );
   if (text("DISABLE_TEST_DATA_IN_DB") !== "true")

@@ -14,16 +14,16 @@ export interface Write {
   readonly opensPosition?: true;
 }
 
-const ingest = "ingestion";
-const learning = "training or evaluation";
+const WAITS_FOR_INGESTION = "ingestion";
+const WAITS_FOR_LEARNING = "training or evaluation";
 // Order routes get the long timeout, because a gateway timeout would prompt the caller to send the order again.
-const orders = "the exchange";
+const WAITS_FOR_EXCHANGE = "the exchange";
 
 export const API_WRITES: readonly Write[] = [
-  { method: "POST", path: "/sync/tradingview", long: ingest },
+  { method: "POST", path: "/sync/tradingview", long: WAITS_FOR_INGESTION },
   { method: "POST", path: "/enrichment/run", long: "enrichment of each idea in turn" },
   { method: "PUT", path: "/agent/config" },
-  { method: "POST", path: "/agent/enable", long: `a full trading pass and ${orders}`, opensPosition: true },
+  { method: "POST", path: "/agent/enable", long: `a full trading pass and ${WAITS_FOR_EXCHANGE}`, opensPosition: true },
   { method: "POST", path: "/agent/disable" },
   { method: "POST", path: "/agents/:agentId/start" },
   { method: "POST", path: "/agents/:agentId/pause" },
@@ -33,7 +33,7 @@ export const API_WRITES: readonly Write[] = [
   {
     method: "POST",
     path: "/agents/:agentId/runs/:runId/decisions",
-    long: `features, inference and ${orders}`,
+    long: `features, inference and ${WAITS_FOR_EXCHANGE}`,
     opensPosition: true,
   },
   // Not a long call: this route only records the caller's metrics, and promotes or rolls back a version. It does no
@@ -41,13 +41,13 @@ export const API_WRITES: readonly Write[] = [
   { method: "POST", path: "/agents/:agentId/learning-updates" },
   { method: "POST", path: "/agents/:agentId/versions/:versionId/promote" },
   { method: "POST", path: "/agents/:agentId/versions/:versionId/rollback" },
-  { method: "POST", path: "/agents/:agentId/evaluations", long: learning },
+  { method: "POST", path: "/agents/:agentId/evaluations", long: WAITS_FOR_LEARNING },
   {
     method: "POST",
     path: "/agents/:agentId/evaluations/confirm-heal",
     long: "a backfill and an evaluation, unless queued",
   },
-  { method: "POST", path: "/agents/:agentId/training", long: learning },
+  { method: "POST", path: "/agents/:agentId/training", long: WAITS_FOR_LEARNING },
   { method: "PATCH", path: "/agents/:agentId/drift-alerts/:alertId" },
   { method: "POST", path: "/agents/:agentId/drift-alerts/resolve-open" },
   { method: "POST", path: "/agents/:agentId/kill-switch" },
@@ -55,17 +55,17 @@ export const API_WRITES: readonly Write[] = [
   { method: "PATCH", path: "/agents/:agentId/source-policies" },
   { method: "POST", path: "/risk-limits" },
   { method: "PATCH", path: "/risk-limits/:riskLimitId" },
-  { method: "POST", path: "/trades/:id/cancel", long: orders },
-  { method: "POST", path: "/trades/:id/close", long: orders },
+  { method: "POST", path: "/trades/:id/cancel", long: WAITS_FOR_EXCHANGE },
+  { method: "POST", path: "/trades/:id/close", long: WAITS_FOR_EXCHANGE },
   { method: "POST", path: "/telegram/sources" },
-  { method: "POST", path: "/telegram/ingest", long: ingest },
-  { method: "POST", path: "/ingestion/tradingview/sync", long: ingest },
-  { method: "POST", path: "/ingestion/telegram/ingest", long: ingest },
-  { method: "POST", path: "/ingestion/bingx/backfill", long: ingest },
-  { method: "POST", path: "/ingestion/bingx/refresh", long: ingest },
+  { method: "POST", path: "/telegram/ingest", long: WAITS_FOR_INGESTION },
+  { method: "POST", path: "/ingestion/tradingview/sync", long: WAITS_FOR_INGESTION },
+  { method: "POST", path: "/ingestion/telegram/ingest", long: WAITS_FOR_INGESTION },
+  { method: "POST", path: "/ingestion/bingx/backfill", long: WAITS_FOR_INGESTION },
+  { method: "POST", path: "/ingestion/bingx/refresh", long: WAITS_FOR_INGESTION },
   { method: "PUT", path: "/ops/ingestion/config" },
-  { method: "POST", path: "/ops/ingestion/:source/run", long: ingest },
-  { method: "POST", path: "/ops/ingestion/:source/backfill", long: ingest },
+  { method: "POST", path: "/ops/ingestion/:source/run", long: WAITS_FOR_INGESTION },
+  { method: "POST", path: "/ops/ingestion/:source/backfill", long: WAITS_FOR_INGESTION },
   { method: "POST", path: "/ops/ingestion/:source/pause" },
   { method: "POST", path: "/ops/ingestion/:source/resume" },
   {
@@ -73,16 +73,16 @@ export const API_WRITES: readonly Write[] = [
     path: "/ops/trading/reconcile",
     long: "one exchange query per open execution",
   },
-  { method: "POST", path: "/ops/learning/run", long: learning },
+  { method: "POST", path: "/ops/learning/run", long: WAITS_FOR_LEARNING },
   { method: "PUT", path: "/idea-reviews/:ideaId" },
   { method: "POST", path: "/idea-notes/:ideaId" },
-  { method: "POST", path: "/news/ingest", long: ingest },
+  { method: "POST", path: "/news/ingest", long: WAITS_FOR_INGESTION },
   { method: "POST", path: "/idea-ocr/run", long: "OCR of the whole batch" },
   { method: "PUT", path: "/source-policies" },
   { method: "PATCH", path: "/data-sources/config" },
-  { method: "POST", path: "/data-sources/backfill", long: ingest },
-  { method: "POST", path: "/bingx/market-data/backfill", long: ingest },
-  { method: "POST", path: "/bingx/market-data/refresh", long: ingest },
+  { method: "POST", path: "/data-sources/backfill", long: WAITS_FOR_INGESTION },
+  { method: "POST", path: "/bingx/market-data/backfill", long: WAITS_FOR_INGESTION },
+  { method: "POST", path: "/bingx/market-data/refresh", long: WAITS_FOR_INGESTION },
   { method: "POST", path: "/feature-sets" },
   { method: "POST", path: "/instrument-mappings" },
 ];
@@ -90,8 +90,8 @@ export const API_WRITES: readonly Write[] = [
 export const RL_SERVICE_WRITES: readonly Write[] = [
   // Not a long call: the app requests inference with a 15 s timeout (RL_SERVICE_TIMEOUT_MS).
   { method: "POST", path: "/inference" },
-  { method: "POST", path: "/evaluations", long: learning },
+  { method: "POST", path: "/evaluations", long: WAITS_FOR_LEARNING },
   { method: "POST", path: "/datasets/preview", long: "a full dataset build" },
-  { method: "POST", path: "/training/run", long: learning },
+  { method: "POST", path: "/training/run", long: WAITS_FOR_LEARNING },
   { method: "POST", path: "/monitoring/drift" },
 ];

@@ -51,7 +51,7 @@ export function imageRolesOf(environment: { readonly metrics?: object }): readon
  * Default entries for the roles that the lock file may omit, so that a service can be declared before its image is
  * pinned.
  */
-const UNPINNED = Object.fromEntries(
+const OPTIONAL_LOCK_ENTRIES = Object.fromEntries(
   [...METRICS_ROLES, ...CONTAINER_KEYS].map((role) => [role, { digest: null, source: null }]),
 );
 
@@ -62,19 +62,19 @@ const UNPINNED = Object.fromEntries(
 export function parseImageLock(input: unknown): ImageLock {
   const given = typeof input === "object" && input !== null ? (input as Record<string, unknown>) : {};
   const errors = [
-    ...IMAGE_ROLES.filter((role) => !Object.hasOwn(UNPINNED, role) && !Object.hasOwn(given, role)).map(
+    ...IMAGE_ROLES.filter((role) => !Object.hasOwn(OPTIONAL_LOCK_ENTRIES, role) && !Object.hasOwn(given, role)).map(
       (role) => `${role} is missing; add "${role}": { "digest": null, "source": null }`,
     ),
-    ...Object.entries(given).flatMap(([role, value]) => entryErrors(role, value)),
+    ...Object.entries(given).flatMap(([role, value]) => lockEntryErrors(role, value)),
   ];
   if (errors.length > 0)
     throw new Error(
       `images.lock.json has ${errors.length} error${errors.length === 1 ? "" : "s"}\n${errors.map((e) => `  ${e}`).join("\n")}`,
     );
-  return { ...UNPINNED, ...given } as ImageLock;
+  return { ...OPTIONAL_LOCK_ENTRIES, ...given } as ImageLock;
 }
 
-function entryErrors(role: string, value: unknown): string[] {
+function lockEntryErrors(role: string, value: unknown): string[] {
   if (!(IMAGE_ROLES as readonly string[]).includes(role))
     return [`${role} is not an image of the platform; remove it (roles: ${IMAGE_ROLES.join(", ")})`];
   const { digest, source } = (value ?? {}) as Partial<LockedImage>;

@@ -57,27 +57,28 @@ export const FEEDS = Object.fromEntries(FEED_NAMES.map((feed) => [feed, FEED_REC
  * Pairs that the exchange's stream does not recognize, as the app's own worker also finds. They may have no data at
  * all, which does not count as a gap.
  */
-const NOT_STREAMED = ["Gold-USDT"];
+const UNSTREAMED_PAIRS = ["Gold-USDT"];
 /** Returns whether a pair is allowed to have no market data, because the exchange does not stream it. */
-export const mayBeEmpty = (pair: string): boolean => NOT_STREAMED.some((name) => canonical(name) === canonical(pair));
+export const mayBeEmpty = (pair: string): boolean =>
+  UNSTREAMED_PAIRS.some((name) => normalizePair(name) === normalizePair(pair));
 
 /** Normalizes a pair for comparison. The exchange ignores case and dashes. */
-function canonical(pair: string): string {
+function normalizePair(pair: string): string {
   return pair.replace(/-/g, "").toUpperCase();
 }
 
 /** The app's aliases for gold (backend/src/config/market_catalog.ts in the app). */
-const GOLD = ["GOLD", "GOLDUSDT"];
+const GOLD_ALIASES = ["GOLD", "GOLDUSDT"];
 
 /** Returns the exchange's spelling of a pair. The app stores its rows under exactly this name. */
 export function spelled(pair: string): string {
-  return canonical(pair) === "GOLDUSDT" ? "Gold-USDT" : pair.toUpperCase();
+  return normalizePair(pair) === "GOLDUSDT" ? "Gold-USDT" : pair.toUpperCase();
 }
 
 /** Returns the entry of `pairs` that the app's API uses for a requested pair, for example XAUTUSDT for Gold-USDT. */
 export function resolvePair(pairs: readonly string[], pair: string): string | undefined {
-  const wanted = GOLD.includes(canonical(pair)) ? "XAUTUSDT" : canonical(pair);
-  return pairs.find((one) => canonical(one) === wanted);
+  const wanted = GOLD_ALIASES.includes(normalizePair(pair)) ? "XAUTUSDT" : normalizePair(pair);
+  return pairs.find((one) => normalizePair(one) === wanted);
 }
 
 /** Returns whether the app would resolve `pair` to an entry of `pairs`. */
@@ -96,14 +97,14 @@ export function catalogErrors(catalog: MarketCatalog): string[] {
   const seen = new Map<string, { pair: string; section: Section }>();
   for (const section of SECTIONS) {
     for (const pair of catalog[section]) {
-      const before = seen.get(canonical(pair));
+      const before = seen.get(normalizePair(pair));
       if (before && before.section === section)
         errors.push(`${section} lists ${pair} twice (as ${before.pair}); keep one of them`);
       else if (before)
         errors.push(
           `${pair} is in ${section} and, as ${before.pair}, in ${before.section}; a pair belongs to one section`,
         );
-      else seen.set(canonical(pair), { pair, section });
+      else seen.set(normalizePair(pair), { pair, section });
     }
   }
   return errors;

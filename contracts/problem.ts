@@ -6,8 +6,8 @@ export class ProblemError extends Error {
   constructor(
     readonly id: string,
     readonly data: Readonly<Record<string, unknown>>,
-    words: string,
+    message: string,
   ) {
-    super(words);
+    super(message);
   }
 }

@@ -66,7 +66,7 @@ const rotationSchema = z.strictObject({
  * @throws Error that lists every validation error
  */
 export function parseRotation(text: string, file: string): Rotation {
-  const parsed = rotationSchema.safeParse(parsedJson(text));
+  const parsed = rotationSchema.safeParse(tryParseJson(text));
   if (!parsed.success)
     throw new Error(
       `${file} is invalid, so the keys in use are unknown; nothing was done. gvfx rotate writes it; restore it from git, or correct it:\n${z.prettifyError(parsed.error)}`,
@@ -74,7 +74,7 @@ export function parseRotation(text: string, file: string): Rotation {
   return parsed.data;
 }
 
-const CERTIFICATES = /^(-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+-----END CERTIFICATE-----\n)+$/;
+const PEM_CERTIFICATES_PATTERN = /^(-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+-----END CERTIFICATE-----\n)+$/;
 
 /** Normalizes PEM text to LF line endings, with a trailing newline and no surrounding whitespace. */
 export function pemOf(text: string): string {
@@ -94,7 +94,7 @@ export function parseAuthority(saved: string, file: string): string {
       { file },
       `${file} contains a private key and is committed: remove it from git and its history, and rotate the CA (gvfx rotate authority)`,
     );
-  if (!CERTIFICATES.test(text))
+  if (!PEM_CERTIFICATES_PATTERN.test(text))
     throw new ProblemError(
       "no-certificates",
       { file },
@@ -104,7 +104,7 @@ export function parseAuthority(saved: string, file: string): string {
 }
 
 /** Parses JSON, and returns undefined if the text is invalid. */
-function parsedJson(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -11,15 +11,16 @@ export interface S3Repository {
   readonly prefix: string;
 }
 
-const FORMAT = "must be s3:host[:port]/bucket[/path] or s3:http(s)://host[:port]/bucket[/path], without credentials";
+const FORMAT_ERROR =
+  "must be s3:host[:port]/bucket[/path] or s3:http(s)://host[:port]/bucket[/path], without credentials";
 /** Matches a repository address. restic parses any address that begins with "s3:http" as a URL. */
-const ADDRESS = /^s3:(https?:\/\/|\/\/|(?!http))([^/\s@?#]+)((?:\/[\w.-]+)*)\/?$/;
+const ADDRESS_PATTERN = /^s3:(https?:\/\/|\/\/|(?!http))([^/\s@?#]+)((?:\/[\w.-]+)*)\/?$/;
 /**
  * Matches the bucket names that restic's S3 client accepts. Backblaze allows capitals, and Google allows underscores.
  */
-const BUCKET = /^(?!.*(\.\.|\.-|-\.))(?!\d+(\.\d+){3}$)[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$/;
+const BUCKET_PATTERN = /^(?!.*(\.\.|\.-|-\.))(?!\d+(\.\d+){3}$)[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$/;
 /** Endpoint host names of known S3 providers, used to detect virtual-hosted addresses (`<bucket>.<endpoint>`). */
-const ENDPOINTS: readonly RegExp[] = [
+const PROVIDER_ENDPOINTS: readonly RegExp[] = [
   /s3([.-](?!.*vpce)[\w.-]+)?\.(amazonaws\.com(\.cn)?|backblazeb2\.com|wasabisys\.com|scw\.cloud|cloud\.ovh\.net)/,
   /storage\.googleapis\.com/,
   /[0-9a-f]{32}(\.[a-z]+)?\.r2\.cloudflarestorage\.com/,
@@ -31,14 +32,14 @@ const ENDPOINTS: readonly RegExp[] = [
  * @throws Error whose message is phrased to follow the field's name
  */
 export function parseS3Repository(text: string): S3Repository {
-  const [, scheme, host, path] = ADDRESS.exec(text) ?? [];
+  const [, scheme, host, path] = ADDRESS_PATTERN.exec(text) ?? [];
   const endpoint = `${scheme === "http://" ? "http" : "https"}://${host}`;
-  if (host === undefined || !URL.canParse(endpoint)) throw new Error(FORMAT);
+  if (host === undefined || !URL.canParse(endpoint)) throw new Error(FORMAT_ERROR);
   if (!scheme.startsWith("http") && !/[.:]/.test(host))
     throw new Error(
       `has no host: restic would connect to a host named "${host}". Put your provider's endpoint first, as in s3:s3.amazonaws.com/${host}${path}`,
     );
-  for (const { source } of ENDPOINTS) {
+  for (const { source } of PROVIDER_ENDPOINTS) {
     const [, named, provider] = new RegExp(`^(.+?)\\.(${source}(:\\d+)?)$`, "i").exec(host) ?? [];
     if (named)
       throw new Error(
@@ -46,8 +47,8 @@ export function parseS3Repository(text: string): S3Repository {
       );
   }
   const [, bucket, ...folders] = path.split("/");
-  if (bucket === undefined) throw new Error(FORMAT);
-  if (!BUCKET.test(bucket))
+  if (bucket === undefined) throw new Error(FORMAT_ERROR);
+  if (!BUCKET_PATTERN.test(bucket))
     throw new Error(
       `names the bucket "${bucket}", which restic refuses: use 3 to 63 letters, digits, dots, dashes and underscores, with a letter or digit at each end`,
     );

@@ -23,7 +23,7 @@ export interface Secret {
 }
 
 /** Secrets of the app that this platform requires although the app's contract does not. */
-const REQUIRED_HERE: ReadonlySet<string> = new Set(["API_TOKEN", "TIMESCALE_URL"]);
+const REQUIRED_BY_PLATFORM: ReadonlySet<string> = new Set(["API_TOKEN", "TIMESCALE_URL"]);
 
 /** Jobs that call the API's authenticated routes without being a service of the app. */
 const API_CALLERS: readonly JobName[] = [JOBS.guardian];
@@ -58,7 +58,7 @@ function appSecrets(): Secret[] {
         ...(path === API_TOKEN_PATH ? API_CALLERS : []),
       ],
       origin: key === "API_TOKEN" ? "generated" : key === "TIMESCALE_URL" ? "derived" : "operator",
-      required: REQUIRED_HERE.has(key) || ENV_CONTRACT.some((e) => e.key === key && e.required),
+      required: REQUIRED_BY_PLATFORM.has(key) || ENV_CONTRACT.some((e) => e.key === key && e.required),
       purpose: `the app's ${key}`,
     };
   });

@@ -27,7 +27,7 @@ export interface Container {
 }
 
 /** Sections of an environment that add jobs. */
-interface Options {
+interface OptionalSections {
   readonly binance?: object;
   readonly metrics?: object;
 }
@@ -43,7 +43,7 @@ interface ServiceRecord {
    */
   readonly system?: true;
   /** Environment section that must be present for the job to be deployed. */
-  readonly onlyWith?: keyof Options;
+  readonly onlyWith?: keyof OptionalSections;
   /**
    * Consul service and path of the job's Prometheus metrics. A service that drains connections is scraped through the
    * gateway: Prometheus keeps its connection open, which counts as an active call and would delay a deploy for the full
@@ -95,7 +95,7 @@ const SERVICES = {
 
 export type JobKey = keyof typeof SERVICES;
 export const JOB_KEYS = Object.keys(SERVICES) as JobKey[];
-const recordOf = (key: JobKey): ServiceRecord => SERVICES[key];
+const getServiceRecord = (key: JobKey): ServiceRecord => SERVICES[key];
 
 /** Nomad job names, by job key. */
 export const JOBS = Object.fromEntries(JOB_KEYS.map((key) => [key, SERVICES[key].job])) as {
@@ -104,9 +104,9 @@ export const JOBS = Object.fromEntries(JOB_KEYS.map((key) => [key, SERVICES[key]
 export type JobName = (typeof JOBS)[JobKey];
 
 /** Returns the jobs that an environment deploys. */
-export function jobsOf(environment: Options): readonly JobName[] {
+export function jobsOf(environment: OptionalSections): readonly JobName[] {
   return JOB_KEYS.filter((key) => {
-    const { onlyWith } = recordOf(key);
+    const { onlyWith } = getServiceRecord(key);
     return onlyWith === undefined || environment[onlyWith] !== undefined;
   }).map((key) => JOBS[key]);
 }
@@ -115,19 +115,21 @@ export function jobsOf(environment: Options): readonly JobName[] {
  * Nomad system jobs, whose failed allocations Nomad does not replace. The backup stream runs on one app node, the
  * others on both.
  */
-export const SYSTEM_JOBS: readonly JobName[] = JOB_KEYS.filter((key) => recordOf(key).system).map((key) => JOBS[key]);
+export const SYSTEM_JOBS: readonly JobName[] = JOB_KEYS.filter((key) => getServiceRecord(key).system).map(
+  (key) => JOBS[key],
+);
 
 /** Returns the Consul services that only this job may register. */
 export function servicesOf(job: JobName): readonly string[] {
-  return recordOf(JOB_KEYS.find((key) => JOBS[key] === job)!).registers;
+  return getServiceRecord(JOB_KEYS.find((key) => JOBS[key] === job)!).registers;
 }
 /** Every Consul service that a job of the platform registers. */
-export const PLATFORM_SERVICES: readonly string[] = JOB_KEYS.flatMap((key) => recordOf(key).registers);
+export const PLATFORM_SERVICES: readonly string[] = JOB_KEYS.flatMap((key) => getServiceRecord(key).registers);
 
 /** Prometheus scrape targets: each job's name without "gvfx-", and the Consul service and path of its metrics. */
 export const MEASURED: readonly { readonly name: string; readonly service: string; readonly path: string }[] =
   JOB_KEYS.flatMap((key) => {
-    const { metrics, job } = recordOf(key);
+    const { metrics, job } = getServiceRecord(key);
     return metrics ? [{ name: job.replace("gvfx-", ""), service: metrics[0], path: metrics[1] }] : [];
   });
 
@@ -135,14 +137,14 @@ export const MEASURED: readonly { readonly name: string; readonly service: strin
 export type ContainerKey = {
   [Key in JobKey]: (typeof SERVICES)[Key] extends { readonly container: Container } ? Key : never;
 }[JobKey];
-export const CONTAINER_KEYS = JOB_KEYS.filter((key) => recordOf(key).container) as ContainerKey[];
+export const CONTAINER_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container) as ContainerKey[];
 export function containerOf(key: ContainerKey): Container {
-  return recordOf(key).container!;
+  return getServiceRecord(key).container!;
 }
 /**
  * Keys of the add-on jobs: single-container services and optional jobs. No other job in their stack depends on them.
  */
-export const ADDED_KEYS = JOB_KEYS.filter((key) => recordOf(key).container ?? recordOf(key).onlyWith);
+export const ADDED_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container ?? getServiceRecord(key).onlyWith);
 /** Builds a record with one value for each single-container service. */
 export function byContainer<T>(
   value: (container: Container, key: ContainerKey) => T,

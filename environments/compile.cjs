@@ -12,7 +12,7 @@ class SourceError extends Error {}
  * @param options esbuild options, merged over the common defaults
  * @throws SourceError that lists all of esbuild's errors
  */
-function compiled(options) {
+function compileSources(options) {
   try {
     return require("esbuild").buildSync({
       bundle: true,
@@ -29,7 +29,7 @@ function compiled(options) {
     if (!Array.isArray(error.errors)) throw error;
     const lines = error.errors.map(
       ({ text, location }) =>
-        `${location ? `${placeOf(resolve(options.absWorkingDir, location.file), location.line, location.column + 1)}: ` : ""}${text}`,
+        `${location ? `${formatLocation(resolve(options.absWorkingDir, location.file), location.line, location.column + 1)}: ` : ""}${text}`,
     );
     const unknown = /^Could not resolve "([^./].*?)"/m.exec(error.errors.map(({ text }) => text).join("\n"))?.[1];
     throw new SourceError(
@@ -38,14 +38,14 @@ function compiled(options) {
   }
 }
 
-const HEAD = "(function (exports, require, module, __filename, __dirname) {";
+const MODULE_WRAPPER_PREFIX = "(function (exports, require, module, __filename, __dirname) {";
 
 /**
  * Wraps compiled code in a CommonJS module function, and returns it as a `vm.Script`.
  * @param file the file name to show in stack traces
  */
-function wrapped(text, file, cachedData) {
-  return new Script(`${HEAD}${text}\n})`, { filename: file, cachedData });
+function createModuleScript(text, file, cachedData) {
+  return new Script(`${MODULE_WRAPPER_PREFIX}${text}\n})`, { filename: file, cachedData });
 }
 
 /**
@@ -54,13 +54,13 @@ function wrapped(text, file, cachedData) {
  * @param map returns the script's source map; called only if the module throws
  * @throws SourceError with the source location, and the thrown error as its cause
  */
-function evaluated(script, file, map) {
+function runModuleScript(script, file, map) {
   const module = { exports: {} };
   try {
     script.runInThisContext()(module.exports, createRequire(file), module, file, dirname(file));
   } catch (error) {
     throw new SourceError(
-      `${thrownAt(error, file, map)}${error?.message ?? error}\nNothing was run: the source throws at that line.\nFix: import or define what is missing, or correct that line; then rerun the command`,
+      `${locateError(error, file, map)}${error?.message ?? error}\nNothing was run: the source throws at that line.\nFix: import or define what is missing, or correct that line; then rerun the command`,
       { cause: error },
     );
   }
@@ -71,22 +71,25 @@ function evaluated(script, file, map) {
  * Returns the source location of a thrown error as a message prefix, such as "environments/eu.ts:3:9: ", or "" if it is
  * unknown.
  */
-function thrownAt(error, file, map) {
+function locateError(error, file, map) {
   const frame = String(error?.stack)
     .split("\n")
     .find((line) => line.includes(`${file}:`));
   const [, line, column] = /:(\d+):(\d+)\)?$/.exec(frame ?? "") ?? [];
   if (!line) return "";
-  const at = new SourceMap(JSON.parse(map())).findEntry(line - 1, column - 1 - (line === "1" ? HEAD.length : 0));
+  const at = new SourceMap(JSON.parse(map())).findEntry(
+    line - 1,
+    column - 1 - (line === "1" ? MODULE_WRAPPER_PREFIX.length : 0),
+  );
   return at.originalSource === undefined
     ? ""
-    : `${placeOf(resolve(dirname(file), at.originalSource), at.originalLine + 1, at.originalColumn + 1)}: `;
+    : `${formatLocation(resolve(dirname(file), at.originalSource), at.originalLine + 1, at.originalColumn + 1)}: `;
 }
 
 /** Formats `path:line:column`. The path is relative if it is inside the working directory. */
-function placeOf(path, line, column) {
-  const near = relative(process.cwd(), path);
-  return `${near.startsWith("..") ? path : near}:${line}:${column}`;
+function formatLocation(path, line, column) {
+  const relativePath = relative(process.cwd(), path);
+  return `${relativePath.startsWith("..") ? path : relativePath}:${line}:${column}`;
 }
 
-module.exports = { compiled, evaluated, wrapped, SourceError };
+module.exports = { compileSources, createModuleScript, runModuleScript, SourceError };

@@ -1,11 +1,11 @@
 /** Formats errors for the operator: what happened, why it matters, and how to fix it. */
 import { relative, resolve } from "node:path";
 
-const TAKE_OVER = 'use your own checkout, or take ownership: sudo chown -R "$(id -un)" .';
+const OWNERSHIP_FIX = 'use your own checkout, or take ownership: sudo chown -R "$(id -un)" .';
 /** Suggested fixes for file system errors, by error code. */
-const REFUSED: Readonly<Record<string, string>> = {
-  EACCES: TAKE_OVER,
-  EPERM: TAKE_OVER,
+const FIX_BY_ERROR_CODE: Readonly<Record<string, string>> = {
+  EACCES: OWNERSHIP_FIX,
+  EPERM: OWNERSHIP_FIX,
   EROFS: "use a writable checkout",
   ENOSPC: "free disk space (df -h .), then rerun the command",
 };
@@ -17,9 +17,9 @@ const REFUSED: Readonly<Record<string, string>> = {
 export function formatError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code = "", path } = error as NodeJS.ErrnoException;
-  if (!Object.hasOwn(REFUSED, code) || path === undefined || relative("", resolve(path)).startsWith(".."))
+  if (!Object.hasOwn(FIX_BY_ERROR_CODE, code) || path === undefined || relative("", resolve(path)).startsWith(".."))
     return error.message;
-  return `${error.message}\ngvfx needs read and write access to the current directory, where it keeps stacks, journals and pages.\nFix: ${REFUSED[code]}`;
+  return `${error.message}\ngvfx needs read and write access to the current directory, where it keeps stacks, journals and pages.\nFix: ${FIX_BY_ERROR_CODE[code]}`;
 }
 
 /** @deprecated Use `formatError`. The main.ts of release 6530c7e imports this name. */

@@ -8,7 +8,7 @@ import { legacyCommands } from "./schema/legacy-commands";
 import { withDefaults } from "./with-defaults";
 
 /** Public certificate of the CA that signed the Consul servers' certificates. A copy of `consul.caFile`. */
-const CONSUL_AUTHORITY = `-----BEGIN CERTIFICATE-----
+const CONSUL_CA_PEM = `-----BEGIN CERTIFICATE-----
 MIIBpjCCAU2gAwIBAgIUCgeyanA2KemZ9BngcT73EOpUfvwwCgYIKoZIzj0EAwIw
 KTEnMCUGA1UEAwweQ29uc3VsIEFnZW50IENBIG9mIHRoZSBleGFtcGxlMB4XDTI2
 MTEyNTIzMDgzM1oXDTM2MTEyMjIzMDgzM1owKTEnMCUGA1UEAwweQ29uc3VsIEFn
@@ -63,7 +63,7 @@ export const production = withDefaults({
   },
   // These files never exist, so the files that an operator commits for production cannot affect the example.
   nomad: { rotationFile: "environments/example.rotation.json", authorityFile: "environments/example.ca.pem" },
-  lease: { fallback: { authority: { pem: CONSUL_AUTHORITY } } },
+  lease: { fallback: { authority: { pem: CONSUL_CA_PEM } } },
   consul: { address: "https://100.64.0.21:8501", servers: ["100.64.0.21", "100.64.0.22", "100.64.0.23"] },
   vault: { address: "https://100.64.0.21:8200", servers: ["100.64.0.21"], caFile: "/etc/nomad.d/vault-ca.pem" },
   images: { registry: { host: "registry.example.com" } },

@@ -5,12 +5,12 @@ import { parseImageLock, UNPINNED_IMAGES, type ImageLock } from "../contracts/im
 import { ProblemError } from "../contracts/problem";
 import { FIRST_GENERATIONS, parseAuthority, parseRotation, type Rotation } from "../contracts/rotation";
 import { readText } from "../contracts/text-file";
-import { SOURCES } from "./place";
+import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
 
 /** Reads the environment's image digests from `images.lockFile`, or by default from the committed images.lock.json. */
 export function imageLock({ images }: Environment): ImageLock {
-  return readImageLock(images.lockFile ?? join(SOURCES, "images.lock.json"));
+  return readImageLock(images.lockFile ?? join(SOURCE_ROOT, "images.lock.json"));
 }
 
 /**

@@ -2,8 +2,8 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { decoded } from "../contracts/text-file";
-import { compiled, evaluated, SourceError, wrapped } from "./compile.cjs";
-import { SOURCES } from "./place";
+import { compileSources, runModuleScript, SourceError, createModuleScript } from "./compile.cjs";
+import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
 
 const PACKAGE = "tv-goldviewfx-platform";
@@ -27,7 +27,7 @@ export function readEnvironmentFile(file: string): unknown {
     );
   const text = decoded(readFileSync(file));
   const outfile = `${file}.cjs`;
-  const { outputFiles } = compiled({
+  const { outputFiles } = compileSources({
     stdin: {
       contents: file.endsWith(".json") ? `module.exports = ${text}` : text,
       resolveDir: dirname(file),
@@ -38,11 +38,11 @@ export function readEnvironmentFile(file: string): unknown {
     outfile,
     sourcemap: "external",
     // The "#former-production" alias lets a copy of production.ts work outside this package.
-    alias: { [PACKAGE]: SOURCES, "#former-production": resolve(SOURCES, "environments/former-production.ts") },
+    alias: { [PACKAGE]: SOURCE_ROOT, "#former-production": resolve(SOURCE_ROOT, "environments/former-production.ts") },
   });
   const output = (end: string): string => outputFiles.find(({ path }) => path.endsWith(end))!.text;
-  return environmentIn(
-    evaluated(wrapped(output(".cjs"), outfile), outfile, () => output(".map")),
+  return selectExportedEnvironment(
+    runModuleScript(createModuleScript(output(".cjs"), outfile), outfile, () => output(".map")),
     file,
   );
 }
@@ -51,7 +51,7 @@ export function readEnvironmentFile(file: string): unknown {
  * Selects the environment from a file's exports: the default export, the only export that looks like an environment, or
  * a JSON file's entire content.
  */
-function environmentIn(exported: unknown, file: string): unknown {
+function selectExportedEnvironment(exported: unknown, file: string): unknown {
   const all = Object.entries(exported ?? {});
   const found = all
     .filter(([name]) => name === "default")
@@ -60,7 +60,7 @@ function environmentIn(exported: unknown, file: string): unknown {
   throw new SourceError(
     `${file}: exports ${found.length > 0 ? `${found.length} environments, ${found.map(([name]) => name).join(" and ")}` : "no environment"}\n` +
       `The file must export exactly one environment, or a default. Nothing was run.\n` +
-      `Fix: export default { name: …, nodes: …, … }, as ${resolve(SOURCES, "environments/production.ts")} shows`,
+      `Fix: export default { name: …, nodes: …, … }, as ${resolve(SOURCE_ROOT, "environments/production.ts")} shows`,
   );
 }
 
@@ -73,7 +73,7 @@ function isEnvironment(value: unknown): boolean {
  * Resolves an environment's relative paths against `folder`, the location of its file, so that they refer to the same
  * files from any working directory.
  */
-export function seenFrom(folder: string, environment: Environment): Environment {
+export function resolveEnvironmentPaths(folder: string, environment: Environment): Environment {
   const { backend, nomad, images } = environment;
   const here = (path: string): string => relative("", resolve(folder, path)) || ".";
   return {

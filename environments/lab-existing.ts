@@ -5,7 +5,7 @@
 import { lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
-const CLIENT = "100.127.0.15";
+const EXTRA_CLIENT_ADDRESS = "100.127.0.15";
 const { vault: _vault, ...withoutVault } = lab;
 const {
   consulTag: _consulTag,
@@ -17,7 +17,7 @@ const machines = lab.lab!;
 export const labExistingMachines: EnvironmentInput = {
   ...withoutVault,
   tailnet: { ...tailnet, legacyIdentity: "user" },
-  nomad: { ...lab.nomad, dataDir: "/opt/nomad/data", adopt: { clients: [CLIENT] } },
+  nomad: { ...lab.nomad, dataDir: "/opt/nomad/data", adopt: { clients: [EXTRA_CLIENT_ADDRESS] } },
   consul: {
     ...lab.consul,
     address: "http://100.127.0.11:8500",
@@ -32,7 +32,7 @@ export const labExistingMachines: EnvironmentInput = {
   lab: {
     ...machines,
     images: { ...machines.images, node: "gvfx-lab/existing:lab" },
-    existing: { client: CLIENT, releases: "100.127.0.42" },
+    existing: { client: EXTRA_CLIENT_ADDRESS, releases: "100.127.0.42" },
     published: machines.published.filter(({ machine }) => machine === "registry" || machine === "control"),
   },
 };

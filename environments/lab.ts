@@ -11,9 +11,9 @@ import { OUTSIDE_NAME } from "./schema/lab";
 const REGISTRY = "100.127.0.41:5000";
 const EXCHANGE = "100.127.0.51";
 /** Address of the exchange outside the tailnet. */
-const PUBLIC = "203.0.113.51";
+const EXCHANGE_PUBLIC_ADDRESS = "203.0.113.51";
 /** Returns the lab's download URL for a program. The lab's machines have the host's CPU architecture. */
-const archive = (program: string): string =>
+const archiveUrl = (program: string): string =>
   `https://${OUTSIDE_NAME}/${program}_linux_${process.arch === "arm64" ? "arm64" : "amd64"}.zip`;
 /** Lab nodes reserve few resources, because each node reports the host's entire memory as its own. */
 const reserved = { cpuMhz: 200, memory: "256MiB", disk: "1GiB" };
@@ -31,8 +31,8 @@ export const labWithoutTailnet: EnvironmentInput = {
   // verified.
   versions: {
     ...production.versions,
-    nomad: { ...production.versions.nomad, url: archive("nomad"), sha256: "f".repeat(64) },
-    consul: { ...production.versions.consul, url: archive("consul"), sha256: "f".repeat(64) },
+    nomad: { ...production.versions.nomad, url: archiveUrl("nomad"), sha256: "f".repeat(64) },
+    consul: { ...production.versions.consul, url: archiveUrl("consul"), sha256: "f".repeat(64) },
   },
 
   nodes: [
@@ -296,7 +296,7 @@ export const lab: EnvironmentInput = {
     ...labWithoutTailnet.lab!,
     network: { name: "gvfx-lab", subnet: "198.18.127.0/24" },
     images: { ...labWithoutTailnet.lab!.images, node: "gvfx-lab/tailnet-node:lab" },
-    exchange: { ...labWithoutTailnet.lab!.exchange, publicAddress: PUBLIC },
+    exchange: { ...labWithoutTailnet.lab!.exchange, publicAddress: EXCHANGE_PUBLIC_ADDRESS },
     tailnet: {
       control: "gvfx-lab/control:lab",
       member: "tailscale/tailscale:stable",
@@ -321,7 +321,7 @@ export const labWithEgress: EnvironmentInput = {
     exitNodes: ["witness", lab.lab!.tailnet!.exit],
     // Public addresses of the two exit nodes, and of the legacy host, which trades until the cutover.
     addresses: ["198.18.127.13", "198.18.127.14", "198.18.127.61"],
-    askedAt: [`http://${PUBLIC}:8080/ip`],
+    askedAt: [`http://${EXCHANGE_PUBLIC_ADDRESS}:8080/ip`],
   },
   tailnet: { ...(lab.tailnet as Extract<EnvironmentInput["tailnet"], { enabled: true }>), exitNodeTag: "tag:exit" },
   // Legacy reaches the same exchange by its tailnet address.
@@ -331,11 +331,11 @@ export const labWithEgress: EnvironmentInput = {
   },
   tuning: {
     ...lab.tuning,
-    api: { ...lab.tuning.api, BINGX_BASE_URL: `http://${PUBLIC}:8080` },
+    api: { ...lab.tuning.api, BINGX_BASE_URL: `http://${EXCHANGE_PUBLIC_ADDRESS}:8080` },
     worker: {
       ...lab.tuning.worker,
-      BINGX_BASE_URL: `http://${PUBLIC}:8080`,
-      BINGX_WS_URL: `ws://${PUBLIC}:8080/ws`,
+      BINGX_BASE_URL: `http://${EXCHANGE_PUBLIC_ADDRESS}:8080`,
+      BINGX_WS_URL: `ws://${EXCHANGE_PUBLIC_ADDRESS}:8080/ws`,
     },
   },
 };

@@ -3,16 +3,22 @@ import { existsSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ProblemError } from "../contracts/problem";
-import { isPath, readEnvironmentFile, seenFrom } from "./from-file";
+import { isPath, readEnvironmentFile, resolveEnvironmentPaths } from "./from-file";
 import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "./lab";
 import { labExistingMachines } from "./lab-existing";
 import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment } from "./parse";
-import { IN_CHECKOUT, mustBeRoot, SOURCES } from "./place";
+import { IN_CHECKOUT, rejectCheckoutSubdirectory, SOURCE_ROOT } from "./source-root";
 import * as productionExports from "./production";
 import { environmentSchema, type Environment, type EnvironmentFile, type EnvironmentInput } from "./schema";
-import { holder, noteUse, sharedFindings, usedBefore, type Holder } from "./sharing";
+import {
+  environmentIdentity,
+  recordEnvironmentUse,
+  sharedValueFindings,
+  readUsedEnvironments,
+  type EnvironmentIdentity,
+} from "./sharing";
 import { isShippedExample } from "./shipped";
 import { staging } from "./staging";
 import { withDefaults } from "./with-defaults";
@@ -21,9 +27,12 @@ import { withDefaults } from "./with-defaults";
  * The environment in production.ts: its default export, or its `production` export if the operator's version has no
  * default.
  */
-export const production: EnvironmentFile = environmentOf(productionExports);
+export const production: EnvironmentFile = selectProductionExport(productionExports);
 
-function environmentOf(exported: { default?: EnvironmentFile; production?: EnvironmentFile }): EnvironmentFile {
+function selectProductionExport(exported: {
+  default?: EnvironmentFile;
+  production?: EnvironmentFile;
+}): EnvironmentFile {
   return exported.default ?? exported.production!;
 }
 
@@ -33,7 +42,7 @@ const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, st
  * state: after a loss, without a tailnet, behind exit nodes, and with S3. Legacy on a node and existing machines are
  * separate labs.
  */
-const VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
+const LAB_VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-without-server-1": labWithoutServer1,
   "lab-legacy-on-server-1": labLegacyOnServer1,
   "lab-without-tailnet": labWithoutTailnet,
@@ -61,12 +70,12 @@ const files = new Map<string, string>();
 const selectors = new Map<string, string>();
 
 /** Returns the GVFX_ENV value that selects the named environment. */
-export function selectorOf(name: string): string {
+export function environmentSelector(name: string): string {
   return selectors.get(name) ?? name;
 }
 
 /** Returns the path of the file that defines the named environment. */
-export function fileOf(name: string): string {
+export function environmentFilePath(name: string): string {
   return files.get(name) ?? `environments/${name}.ts`;
 }
 
@@ -78,17 +87,17 @@ export function fileOf(name: string): string {
  * @throws SourceError if its file cannot be run
  */
 export function loadEnvironment(selector: string = DEFAULT_ENVIRONMENT): Environment {
-  mustBeRoot();
+  rejectCheckoutSubdirectory();
   const name = isPath(selector) ? /^gvfx\.([a-z0-9-]+)\.ts$/.exec(relative("", selector))?.[1] : selector;
-  if (name !== undefined && existsSync(localFileOf(name))) return fromLocalFile(name);
-  return isPath(selector) ? fromFile(selector) : registered(selector);
+  if (name !== undefined && existsSync(localEnvironmentFileName(name))) return loadLocalFile(name);
+  return isPath(selector) ? loadFromPath(selector) : loadRegistered(selector);
 }
 
 /**
  * Returns the name of the environment file that `gvfx init` writes. If that file exists in the working directory,
  * `GVFX_ENV=<name>` selects it.
  */
-export function localFileOf(name: string): string {
+export function localEnvironmentFileName(name: string): string {
   return `gvfx.${name}.ts`;
 }
 
@@ -97,9 +106,9 @@ export function localFileOf(name: string): string {
  * @throws ProblemError if it would
  */
 export function requireFreeName(name: string): void {
-  const known = { ...ENVIRONMENTS, ...VARIANTS };
+  const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
   if (!Object.hasOwn(known, name) || isShippedExample(name, known[name])) return;
-  const [local, other] = [localFileOf(name), `environments/${known[name].lab ? "lab" : name}.ts`];
+  const [local, other] = [localEnvironmentFileName(name), `environments/${known[name].lab ? "lab" : name}.ts`];
   throw new ProblemError(
     "environment-defined-twice",
     { name, files: [local, other] },
@@ -114,31 +123,31 @@ export function requireFreeName(name: string): void {
  * @throws EnvironmentError
  */
 export function checkLocalFile(name: string, content: unknown): Environment {
-  const file = localFileOf(name);
+  const file = localEnvironmentFileName(name);
   const environment = parseEnvironment(file, content);
   if (environment.name !== name)
     throw new EnvironmentError(file, [
       { path: "name", message: `is "${environment.name}", but the file name implies "${name}"`, example: name },
     ]);
-  mustShareNothing(
-    holder(file, environment),
+  requireNothingShared(
+    environmentIdentity(file, environment),
     environmentNames().filter((other) => other !== name),
   );
   return environment;
 }
 
-function fromLocalFile(name: string): Environment {
+function loadLocalFile(name: string): Environment {
   requireFreeName(name);
-  const file = localFileOf(name);
+  const file = localEnvironmentFileName(name);
   const environment = checkLocalFile(name, readEnvironmentFile(resolve(file)));
-  noteUse(holder(file, environment));
+  recordEnvironmentUse(environmentIdentity(file, environment));
   selectors.set(name, name);
   files.set(name, file);
   return environment;
 }
 
-function registered(name: string): Environment {
-  const known = { ...ENVIRONMENTS, ...VARIANTS };
+function loadRegistered(name: string): Environment {
+  const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
   if (!Object.hasOwn(known, name))
     throw new ProblemError(
       "no-environment",
@@ -147,7 +156,7 @@ function registered(name: string): Environment {
         `Nothing was done.\nFix: GVFX_ENV=${DEFAULT_ENVIRONMENT}`,
     );
   const environment = parseEnvironment(name, known[name]);
-  if (environment.name !== name && !Object.hasOwn(VARIANTS, name))
+  if (environment.name !== name && !Object.hasOwn(LAB_VARIANTS, name))
     throw new EnvironmentError(name, [
       {
         path: "name",
@@ -157,24 +166,24 @@ function registered(name: string): Environment {
     ]);
   selectors.set(environment.name, name);
   files.delete(environment.name);
-  mustShareNothing(
-    holder(name, environment),
+  requireNothingShared(
+    environmentIdentity(name, environment),
     environmentNames().filter((other) => other !== environment.name),
   );
   return environment;
 }
 
-function fromFile(path: string): Environment {
+function loadFromPath(path: string): Environment {
   const file = resolve(path);
   const input = readEnvironmentFile(file);
-  const inCheckout = IN_CHECKOUT && !relative(SOURCES, file).startsWith("..");
+  const inCheckout = IN_CHECKOUT && !relative(SOURCE_ROOT, file).startsWith("..");
   const same = inCheckout && environmentNames().find((name) => isDeepStrictEqual(ENVIRONMENTS[name], input));
-  if (same && !existsSync(localFileOf(same))) return registered(same);
+  if (same && !existsSync(localEnvironmentFileName(same))) return loadRegistered(same);
   const parsed = parseEnvironment(path, input);
-  const environment = inCheckout ? parsed : seenFrom(dirname(file), parsed);
-  const own = holder(file, environment);
-  mustShareNothing(own, environmentNames());
-  noteUse(own);
+  const environment = inCheckout ? parsed : resolveEnvironmentPaths(dirname(file), parsed);
+  const own = environmentIdentity(file, environment);
+  requireNothingShared(own, environmentNames());
+  recordEnvironmentUse(own);
   selectors.set(environment.name, path);
   files.set(environment.name, path);
   return environment;
@@ -184,13 +193,16 @@ function fromFile(path: string): Environment {
  * Throws if an environment shares its name, state or key files with another environment.
  * @param names the other registered environments
  */
-function mustShareNothing(own: Holder, names: readonly string[]): void {
+function requireNothingShared(own: EnvironmentIdentity, names: readonly string[]): void {
   // Outside a checkout, the package's environments are only examples, and are skipped. So are invalid environments,
   // which cannot be loaded.
   const others = (IN_CHECKOUT ? names : []).flatMap((name) => {
     const { data } = environmentSchema.safeParse(withDefaults(ENVIRONMENTS[name]), { jitless: true });
-    return data ? [holder(name, data)] : [];
+    return data ? [environmentIdentity(name, data)] : [];
   });
-  const findings = sharedFindings(own, [...others, ...usedBefore().filter(({ label }) => label !== own.label)]);
+  const findings = sharedValueFindings(own, [
+    ...others,
+    ...readUsedEnvironments().filter(({ label }) => label !== own.label),
+  ]);
   if (findings.length > 0) throw new EnvironmentError(own.label, findings);
 }

@@ -1,7 +1,7 @@
 /** Validates the content of an environment file into a typed environment, and reports all errors at once. */
 import * as z from "zod";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
-import { crossFindings, type Finding } from "./schema/cross-checks";
+import { runCrossChecks, type Finding } from "./schema/cross-checks";
 import { formatPath, valueAt, type Path } from "./schema/paths";
 import { withDefaults } from "./with-defaults";
 
@@ -35,26 +35,26 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   const issues = result.error?.issues ?? [];
   // A default can be invalid only if the field that it derives from is invalid, so report only that field.
   const own = issues.filter(({ path }) => valueAt(file, path) !== undefined || valueAt(input, path) === undefined);
-  const structural = (own.length > 0 ? own : issues).flatMap((issue) => findingsOf(issue, input));
-  const unsound = new Set<string>();
-  const sections = result.success ? result.data : soundSections(input, unsound);
-  const findings = [...structural, ...crossFindings(sections, unsound)];
+  const structural = (own.length > 0 ? own : issues).flatMap((issue) => issueToFindings(issue, input));
+  const invalidSections = new Set<string>();
+  const sections = result.success ? result.data : parseValidSections(input, invalidSections);
+  const findings = [...structural, ...runCrossChecks(sections, invalidSections)];
   if (result.success && findings.length === 0) return result.data;
   throw new EnvironmentError(name, findings);
 }
 
 /** Parses each section separately and returns the valid ones. Adds the names of the others to `invalidSections`. */
-function soundSections(input: unknown, unsound: Set<string>): Partial<Environment> {
+function parseValidSections(input: unknown, invalidSections: Set<string>): Partial<Environment> {
   const sections: [string, unknown][] = [];
   for (const [section, schema] of Object.entries(environmentSchema.shape)) {
     const result = (schema as z.ZodType).safeParse(valueAt(input, [section]));
     if (result.success) sections.push([section, result.data]);
-    else unsound.add(section);
+    else invalidSections.add(section);
   }
   return Object.fromEntries(sections) as Partial<Environment>;
 }
 
-function findingsOf(issue: z.core.$ZodIssue, input: unknown): Finding[] {
+function issueToFindings(issue: z.core.$ZodIssue, input: unknown): Finding[] {
   if (issue.code === "unrecognized_keys") {
     const known = knownKeys(issue.path, input);
     return issue.keys.map((key) => ({
@@ -80,26 +80,26 @@ function knownKeys(path: Path, input: unknown): string[] {
 function exampleAt(path: Path, input: unknown): unknown {
   const schema = schemaAt(path, input);
   const own = schema && (schema.meta() as { example?: unknown } | undefined)?.example;
-  return own ?? (schema ? exampleOf(schema) : undefined);
+  return own ?? (schema ? buildExample(schema) : undefined);
 }
 
 /** Returns an example value for a schema. An object's example is assembled from those of its fields. */
-function exampleOf(schema: z.ZodType): unknown {
+function buildExample(schema: z.ZodType): unknown {
   const own = (schema.meta() as { example?: unknown } | undefined)?.example;
   if (own !== undefined) return own;
   if (schema instanceof z.ZodObject)
     return Object.fromEntries(
       Object.entries(schema.shape).flatMap(([key, field]) => {
-        const example = exampleOf(field as z.ZodType);
+        const example = buildExample(field as z.ZodType);
         return example === undefined ? [] : [[key, example]];
       }),
     );
-  if (schema instanceof z.ZodDiscriminatedUnion) return exampleOf(schema.options[0] as z.ZodType);
+  if (schema instanceof z.ZodDiscriminatedUnion) return buildExample(schema.options[0] as z.ZodType);
   if (schema instanceof z.ZodLiteral) return [...schema.values][0];
   if (schema instanceof z.ZodBoolean) return true;
-  if (schema instanceof z.ZodOptional) return exampleOf(schema.unwrap() as z.ZodType);
+  if (schema instanceof z.ZodOptional) return buildExample(schema.unwrap() as z.ZodType);
   if (schema instanceof z.ZodArray) {
-    const element = exampleOf(schema.element as z.ZodType);
+    const element = buildExample(schema.element as z.ZodType);
     return element === undefined ? undefined : [element];
   }
   return undefined;
@@ -109,21 +109,21 @@ function schemaAt(path: Path, input: unknown): z.ZodType | undefined {
   let schema: z.ZodType | undefined = environmentSchema;
   let value = input;
   for (const part of path) {
-    schema = step(schema, part, value);
+    schema = childSchema(schema, part, value);
     if (!schema) return undefined;
     value = valueAt(value, [part]);
   }
-  return unwrapped(schema, value);
+  return unwrapSchema(schema, value);
 }
 
-function unwrapped(schema: z.ZodType, value: unknown): z.ZodType {
+function unwrapSchema(schema: z.ZodType, value: unknown): z.ZodType {
   if ((schema.meta() as { example?: unknown } | undefined)?.example !== undefined) return schema;
-  if (schema instanceof z.ZodOptional) return unwrapped(schema.unwrap() as z.ZodType, value);
-  if (schema instanceof z.ZodDiscriminatedUnion) return optionFor(schema, value);
+  if (schema instanceof z.ZodOptional) return unwrapSchema(schema.unwrap() as z.ZodType, value);
+  if (schema instanceof z.ZodDiscriminatedUnion) return selectUnionOption(schema, value);
   return schema;
 }
 
-function optionFor(schema: z.ZodDiscriminatedUnion, value: unknown): z.ZodType {
+function selectUnionOption(schema: z.ZodDiscriminatedUnion, value: unknown): z.ZodType {
   const discriminator = schema.def.discriminator;
   const given = valueAt(value, [discriminator]);
   const options = schema.options as unknown as z.ZodObject[];
@@ -132,9 +132,9 @@ function optionFor(schema: z.ZodDiscriminatedUnion, value: unknown): z.ZodType {
   );
 }
 
-function step(schema: z.ZodType, part: PropertyKey, value: unknown): z.ZodType | undefined {
-  if (schema instanceof z.ZodOptional) return step(schema.unwrap() as z.ZodType, part, value);
-  if (schema instanceof z.ZodDiscriminatedUnion) return step(optionFor(schema, value), part, value);
+function childSchema(schema: z.ZodType, part: PropertyKey, value: unknown): z.ZodType | undefined {
+  if (schema instanceof z.ZodOptional) return childSchema(schema.unwrap() as z.ZodType, part, value);
+  if (schema instanceof z.ZodDiscriminatedUnion) return childSchema(selectUnionOption(schema, value), part, value);
   if (schema instanceof z.ZodObject) return schema.shape[part as string] as z.ZodType | undefined;
   if (schema instanceof z.ZodArray) return schema.element as z.ZodType;
   if (schema instanceof z.ZodRecord) return schema.valueType as z.ZodType;

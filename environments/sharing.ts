@@ -6,7 +6,7 @@ import type { Environment } from "./schema";
 import type { Finding } from "./schema/cross-checks";
 
 /** The names and paths that one environment must not share with any other. */
-export interface Holder {
+export interface EnvironmentIdentity {
   readonly name: string;
   /** The environment's registered name or the path of its file, as shown in messages. */
   readonly label: string;
@@ -14,15 +14,15 @@ export interface Holder {
   readonly own: Readonly<Record<string, string | undefined>>;
 }
 
-const STATE = "a deploy could change or destroy the other environment's machines and data";
+const SHARED_STATE_RISK = "a deploy could change or destroy the other environment's machines and data";
 /**
  * For each field that must be unique: the consequence of sharing it, and a function that suggests a value from the
  * environment's name.
  */
-const FIELDS: Readonly<Record<string, readonly [why: string, instead: (name: string) => string]>> = {
+const UNIQUE_FIELDS: Readonly<Record<string, readonly [why: string, instead: (name: string) => string]>> = {
   name: [`both would write to ${outputFolder("<name>")} and .gvfx/<name>`, (name) => `${name}-2`],
-  "backend.folder": [STATE, (name) => `.gvfx/state/${name}`],
-  "backend.workspacePrefix": [STATE, (name) => `gvfx-${name}`],
+  "backend.folder": [SHARED_STATE_RISK, (name) => `.gvfx/state/${name}`],
+  "backend.workspacePrefix": [SHARED_STATE_RISK, (name) => `gvfx-${name}`],
   "nomad.rotationFile": [
     "rotating one environment's keys would partly rotate the other's",
     (name) => `environments/${name}.rotation.json`,
@@ -33,10 +33,10 @@ const FIELDS: Readonly<Record<string, readonly [why: string, instead: (name: str
   ],
 };
 
-export function holder(label: string, { name, backend, nomad }: Environment): Holder {
+export function environmentIdentity(label: string, { name, backend, nomad }: Environment): EnvironmentIdentity {
   const state =
     backend.kind === "local"
-      ? { "backend.folder": real(backend.folder) }
+      ? { "backend.folder": canonicalPath(backend.folder) }
       : {
           "backend.workspacePrefix":
             `${backend.hostname}/${backend.organization}/${backend.workspacePrefix}`.toLowerCase(),
@@ -47,24 +47,24 @@ export function holder(label: string, { name, backend, nomad }: Environment): Ho
     own: {
       name,
       ...state,
-      "nomad.rotationFile": real(nomad.rotationFile),
-      "nomad.authorityFile": real(nomad.authorityFile),
+      "nomad.rotationFile": canonicalPath(nomad.rotationFile),
+      "nomad.authorityFile": canonicalPath(nomad.authorityFile),
     },
   };
 }
 
 /** Returns a canonical absolute path with symbolic links resolved, even if the file does not exist yet. */
-function real(path: string): string {
-  const whole = resolve(path);
-  return existsSync(whole) || whole === dirname(whole)
-    ? realpathSync(whole)
-    : join(real(dirname(whole)), basename(whole));
+function canonicalPath(path: string): string {
+  const absolute = resolve(path);
+  return existsSync(absolute) || absolute === dirname(absolute)
+    ? realpathSync(absolute)
+    : join(canonicalPath(dirname(absolute)), basename(absolute));
 }
 
 /** Returns a finding for each value that an environment shares with another but that must be unique. */
-export function sharedFindings(one: Holder, others: readonly Holder[]): Finding[] {
+export function sharedValueFindings(one: EnvironmentIdentity, others: readonly EnvironmentIdentity[]): Finding[] {
   return others.flatMap((other) =>
-    Object.entries(FIELDS).flatMap(([path, [why, instead]]) => {
+    Object.entries(UNIQUE_FIELDS).flatMap(([path, [why, instead]]) => {
       const value = one.own[path];
       if (value === undefined || value !== other.own[path]) return [];
       // Show a relative path, as the operator would write it. The parent directories do not help to identify the
@@ -91,20 +91,22 @@ export function sharedFindings(one: Holder, others: readonly Holder[]): Finding[
  * Returns the path of an environment's usage record, which is stored with its journals and names the file that last
  * defined it.
  */
-const noteOf = (name: string): string => join(".gvfx", name, "environment.json");
+const usageRecordPath = (name: string): string => join(".gvfx", name, "environment.json");
 
 /**
  * Returns the file-based environments that were previously used in this directory, except those whose file no longer
  * exists.
  */
-export function usedBefore(): Holder[] {
-  const notes = existsSync(".gvfx") ? readdirSync(".gvfx").map(noteOf).filter(existsSync) : [];
-  return notes.map((note) => JSON.parse(readFileSync(note, "utf8")) as Holder).filter(({ label }) => existsSync(label));
+export function readUsedEnvironments(): EnvironmentIdentity[] {
+  const notes = existsSync(".gvfx") ? readdirSync(".gvfx").map(usageRecordPath).filter(existsSync) : [];
+  return notes
+    .map((note) => JSON.parse(readFileSync(note, "utf8")) as EnvironmentIdentity)
+    .filter(({ label }) => existsSync(label));
 }
 
 /** Records that an environment file was used, for {@link readUsedEnvironments}. */
-export function noteUse(used: Holder): void {
-  const [note, text] = [noteOf(used.name), `${JSON.stringify(used, null, 2)}\n`];
+export function recordEnvironmentUse(used: EnvironmentIdentity): void {
+  const [note, text] = [usageRecordPath(used.name), `${JSON.stringify(used, null, 2)}\n`];
   try {
     if (existsSync(note) && readFileSync(note, "utf8") === text) return;
     mkdirSync(dirname(note), { recursive: true });

@@ -5,25 +5,27 @@
 import * as z from "zod";
 import { environmentSchema, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import { defaultsFor } from "./schema/defaults";
-import { isGroup, valueAt } from "./schema/paths";
+import { isNonArrayObject, valueAt } from "./schema/paths";
 
 /**
  * Returns the file's content with the defaults applied. It does not validate, so invalid values pass through unchanged.
  */
 export function withDefaults(file: EnvironmentFile): EnvironmentInput {
-  return (isGroup(file) ? fill(environmentSchema, file, defaultsFor(file)) : file) as EnvironmentInput;
+  return (
+    isNonArrayObject(file) ? mergeDefaults(environmentSchema, file, defaultsFor(file)) : file
+  ) as EnvironmentInput;
 }
 
 /**
  * Recursively merges defaults into a given value, following the schema.
  * @param implicit whether the file omits the enclosing object, in which case its optional fields get their defaults too
  */
-function fill(schema: z.ZodType, given: unknown, defaults: unknown, implicit = false): unknown {
+function mergeDefaults(schema: z.ZodType, given: unknown, defaults: unknown, implicit = false): unknown {
   if (defaults === undefined) return given;
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodPrefault) {
-    if (given !== undefined) return fill(schema.unwrap() as z.ZodType, given, defaults);
+    if (given !== undefined) return mergeDefaults(schema.unwrap() as z.ZodType, given, defaults);
     // An optional object enables a feature, so it is never added by default.
-    return implicit && !isGroup(defaults) ? defaults : undefined;
+    return implicit && !isNonArrayObject(defaults) ? defaults : undefined;
   }
   if (schema instanceof z.ZodDiscriminatedUnion) {
     const { discriminator } = schema.def;
@@ -31,18 +33,19 @@ function fill(schema: z.ZodType, given: unknown, defaults: unknown, implicit = f
     const option = (schema.options as unknown as z.ZodObject[]).find(
       ({ shape }) => (shape[discriminator] as z.ZodType).safeParse(chosen).success,
     );
-    return option ? fill(option, given, defaults) : given;
+    return option ? mergeDefaults(option, given, defaults) : given;
   }
   if (schema instanceof z.ZodArray && schema.element instanceof z.ZodObject) {
     const element: z.ZodType = schema.element;
-    return Array.isArray(given) ? given.map((item) => fill(element, item, valueAt(defaults, [0]))) : given;
+    return Array.isArray(given) ? given.map((item) => mergeDefaults(element, item, valueAt(defaults, [0]))) : given;
   }
-  if (schema instanceof z.ZodRecord && isGroup(given) && isGroup(defaults)) return { ...defaults, ...given };
+  if (schema instanceof z.ZodRecord && isNonArrayObject(given) && isNonArrayObject(defaults))
+    return { ...defaults, ...given };
   if (!(schema instanceof z.ZodObject)) return given === undefined ? structuredClone(defaults) : given;
-  if (given !== undefined && !isGroup(given)) return given;
+  if (given !== undefined && !isNonArrayObject(given)) return given;
   const filled = Object.entries(schema.shape).map(([key, field]) => [
     key,
-    fill(field as z.ZodType, given?.[key], valueAt(defaults, [key]), given === undefined),
+    mergeDefaults(field as z.ZodType, given?.[key], valueAt(defaults, [key]), given === undefined),
   ]);
   return { ...given, ...Object.fromEntries(filled.filter(([, value]) => value !== undefined)) };
 }

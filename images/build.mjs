@@ -33,7 +33,7 @@ const USAGE = `usage: node images/build.mjs --source <checkout> --tag <tag> [opt
  * NEXT_PUBLIC_* build arguments that this script sets itself, each with a hint at the option to use. All NEXT_PUBLIC_*
  * are rejected in --build-arg.
  */
-const MAY_BE_INLINED = {
+const PUBLIC_ARGUMENT_HINTS = {
   NEXT_PUBLIC_MARKET_GOLD_PAIRS: "the pairs come from --catalog",
   NEXT_PUBLIC_MARKET_CRYPTO_PAIRS: "the pairs come from --catalog",
   NEXT_PUBLIC_API_BASE_URL: "it comes from --api-base-url",
@@ -70,15 +70,15 @@ export function buildCommands({
       .filter((key) => key.startsWith("NEXT_PUBLIC_"))
       .map(
         (key) =>
-          `${key} must not be given: browsers download every NEXT_PUBLIC_* value${key in MAY_BE_INLINED ? `; ${MAY_BE_INLINED[key]}` : ""}`,
+          `${key} must not be given: browsers download every NEXT_PUBLIC_* value${key in PUBLIC_ARGUMENT_HINTS ? `; ${PUBLIC_ARGUMENT_HINTS[key]}` : ""}`,
       ),
     ...(only.includes("frontend") ? catalogErrors(catalog) : []),
   ];
   if (errors.length > 0) throw new Error(`cannot build:\n${errors.map((e) => `  ${e}`).join("\n")}`);
-  const revision = revisionOf(source);
+  const revision = readRevision(source);
   // The commit time becomes SOURCE_DATE_EPOCH, the builder's timestamp for the image and the directories that it
   // creates.
-  const committed = commitTimeOf(source);
+  const committed = readCommitTime(source);
   return only.map((name) => {
     const dockerfile = join(here, name, "Dockerfile");
     const args = {
@@ -131,7 +131,7 @@ function catalogErrors(catalog) {
 }
 
 /** Returns a checkout's commit id, with "-dirty" if it has uncommitted changes, or "unknown" outside git. */
-function revisionOf(source) {
+function readRevision(source) {
   const git = (...args) => spawnSync("git", ["-C", source, ...args], { encoding: "utf8" });
   const head = git("rev-parse", "HEAD");
   if (head.status !== 0) return "unknown";
@@ -139,7 +139,7 @@ function revisionOf(source) {
 }
 
 /** Returns a checkout's commit time in Unix seconds, or undefined outside git. */
-function commitTimeOf(source) {
+function readCommitTime(source) {
   const { status, stdout } = spawnSync("git", ["-C", source, "log", "-1", "--format=%ct"], { encoding: "utf8" });
   return status === 0 ? stdout.trim() : undefined;
 }
@@ -148,7 +148,7 @@ function commitTimeOf(source) {
  * Builds base images that trust the CAs in `caFile`, and returns their tags by build argument. Only build stages use
  * them, so the final images do not trust these CAs.
  */
-async function trustingBases(names, caFile, { buildArgs = {}, platform }, report) {
+async function buildBasesWithCa(names, caFile, { buildArgs = {}, platform }, report) {
   const bases = {};
   for (const [argument, standard] of names.flatMap((name) => Object.entries(APP_IMAGES[name]))) {
     if (bases[argument]) continue;
@@ -178,7 +178,7 @@ export async function buildAppImages({ caFile, report = () => undefined, ...opti
   const only = options.only ?? Object.keys(APP_IMAGES);
   // Validate the options before building anything.
   buildCommands(options);
-  const bases = caFile ? await trustingBases(only, caFile, options, report) : {};
+  const bases = caFile ? await buildBasesWithCa(only, caFile, options, report) : {};
   const built = [];
   for (const { image, args } of buildCommands({ ...options, buildArgs: { ...options.buildArgs, ...bases } })) {
     const started = Date.now();
@@ -206,7 +206,7 @@ async function docker(args, report, input) {
   if (code !== 0) throw new Error(`docker ${args.join(" ")} failed:\n${lines.slice(-30).join("\n")}`);
 }
 
-function optionsFrom(argv) {
+function parseOptions(argv) {
   const { values } = parseArgs({
     args: argv,
     options: {
@@ -242,7 +242,7 @@ function optionsFrom(argv) {
 
 if (process.argv[1] && import.meta.url === pathToFileURL(resolve(process.argv[1])).href) {
   try {
-    const { dryRun, ...options } = optionsFrom(process.argv.slice(2));
+    const { dryRun, ...options } = parseOptions(process.argv.slice(2));
     if (dryRun) for (const { args } of buildCommands(options)) console.log(JSON.stringify(["docker", ...args]));
     else await buildAppImages({ ...options, report: (line) => console.log(line) });
   } catch (error) {

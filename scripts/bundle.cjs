@@ -12,7 +12,7 @@ const {
   writeFileSync,
 } = require("node:fs");
 const { basename, dirname, join, resolve } = require("node:path");
-const { compiled, evaluated, wrapped } = require("../environments/compile.cjs");
+const { compileSources, createModuleScript, runModuleScript } = require("../environments/compile.cjs");
 
 const root = resolve(__dirname, "..");
 const sha256 = (text) => createHash("sha256").update(text).digest("hex");
@@ -72,7 +72,7 @@ function sourcesHash(files) {
  * Returns a hash of the files' sizes, inodes and timestamps, including ctime, which programs cannot set. This takes a
  * fifth of the time needed to read the files. It is the only check for the files that npm installs.
  */
-function stampsHash(paths) {
+function fileMetadataHash(paths) {
   const hash = createHash("sha256").update(process.version);
   for (const path of paths) {
     const stat = statSync(`${root}/${path}`, { bigint: true, throwIfNoEntry: false });
@@ -81,18 +81,18 @@ function stampsHash(paths) {
   return hash.digest("hex");
 }
 
-const FOLDER = join(root, "dist", "bundle");
-const nameOf = (entry) => entry.replace(/[^a-z0-9]+/gi, "-").replace(/-ts$/, "");
+const BUNDLE_FOLDER = join(root, "dist", "bundle");
+const bundleName = (entry) => entry.replace(/[^a-z0-9]+/gi, "-").replace(/-ts$/, "");
 
 /**
  * Bundles an entry point in memory.
  * @param sourcemap "external" also generates a source map, without changing the bundle's text
  */
 const build = (entry, sourcemap) =>
-  compiled({
+  compileSources({
     entryPoints: [join(root, entry)],
     absWorkingDir: root,
-    outfile: join(FOLDER, `${nameOf(entry)}.cjs`),
+    outfile: join(BUNDLE_FOLDER, `${bundleName(entry)}.cjs`),
     minifySyntax: true,
     minifyWhitespace: true,
     sourcemap,
@@ -107,19 +107,19 @@ const build = (entry, sourcemap) =>
  * @throws SourceError if the sources cannot be bundled
  */
 function freshBundle(entry) {
-  const file = join(FOLDER, `${nameOf(entry)}.cjs`);
-  const recordFile = join(FOLDER, `${nameOf(entry)}.json`);
+  const file = join(BUNDLE_FOLDER, `${bundleName(entry)}.cjs`);
+  const recordFile = join(BUNDLE_FOLDER, `${bundleName(entry)}.json`);
   const files = sourceFiles(entry);
   // Hash the metadata before reading any file, so that the next run detects a concurrent edit.
-  const sourceStamps = stampsHash(files);
-  const written = (record) => keep(recordFile, JSON.stringify({ ...record, sourceStamps }));
+  const sourceStamps = fileMetadataHash(files);
+  const writeRecord = (record) => writeCacheFile(recordFile, JSON.stringify({ ...record, sourceStamps }));
   if (existsSync(file) && existsSync(recordFile)) {
     const record = JSON.parse(readFileSync(recordFile, "utf8"));
     const text = readFileSync(file);
-    if (record.bundle === sha256(text) && record.packages === stampsHash(record.packageFiles)) {
+    if (record.bundle === sha256(text) && record.packages === fileMetadataHash(record.packageFiles)) {
       if (record.sourceStamps === sourceStamps) return { file, text, hash: record.bundle, sources: record.sources };
       if (record.sources === sourcesHash(files)) {
-        written(record);
+        writeRecord(record);
         return { file, text, hash: record.bundle, sources: record.sources };
       }
     }
@@ -132,8 +132,8 @@ function freshBundle(entry) {
     .sort();
   const text = Buffer.from(outputFiles[0].contents);
   const hash = sha256(text);
-  keep(file, text);
-  written({ sources, packageFiles, packages: stampsHash(packageFiles), bundle: hash });
+  writeCacheFile(file, text);
+  writeRecord({ sources, packageFiles, packages: fileMetadataHash(packageFiles), bundle: hash });
   return { file, text, hash, sources };
 }
 
@@ -141,14 +141,14 @@ function freshBundle(entry) {
  * Writes a cache file atomically, so that a concurrent run never reads a partial file. Write errors are ignored: the
  * next run regenerates the content.
  */
-function keep(path, content) {
-  const aside = `${path}.${process.pid}`;
+function writeCacheFile(path, content) {
+  const temporaryPath = `${path}.${process.pid}`;
   try {
     mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(aside, content);
-    renameSync(aside, path);
+    writeFileSync(temporaryPath, content);
+    renameSync(temporaryPath, path);
   } catch {
-    rmSync(aside, { force: true });
+    rmSync(temporaryPath, { force: true });
   }
 }
 
@@ -156,7 +156,7 @@ function keep(path, content) {
  * Resolves a path in GVFX_ENV against the directory where the command was typed, because npm runs scripts in the
  * package root.
  */
-function takePathAsTyped() {
+function resolveEnvironmentPath() {
   const { GVFX_ENV: selector, INIT_CWD: typedIn, npm_package_json: manifest } = process.env;
   if (
     /[./]/.test(selector ?? "") &&
@@ -173,7 +173,7 @@ function takePathAsTyped() {
  * version, because V8 accepts a cache from another minor release and then crashes.
  */
 function run(entry) {
-  takePathAsTyped();
+  resolveEnvironmentPath();
   try {
     const { file, text, hash, sources } = freshBundle(entry);
     // GVFX_BUNDLE is a cache key for anything derived from the sources. It needs both hashes: the bundle excludes the
@@ -181,10 +181,14 @@ function run(entry) {
     process.env.GVFX_BUNDLE = `${hash} ${sources}`;
     const cacheFile = file.replace(/\.cjs$/, `.${sha256(`${hash} ${process.version}`).slice(0, 16)}.cache`);
     const cachedData = existsSync(cacheFile) ? readFileSync(cacheFile) : undefined;
-    const script = wrapped(text.toString("utf8"), file, cachedData);
-    evaluated(script, file, () => build(entry, "external").outputFiles.find(({ path }) => path.endsWith(".map")).text);
+    const script = createModuleScript(text.toString("utf8"), file, cachedData);
+    runModuleScript(
+      script,
+      file,
+      () => build(entry, "external").outputFiles.find(({ path }) => path.endsWith(".map")).text,
+    );
     if (cachedData === undefined || script.cachedDataRejected)
-      process.once("exit", () => keepCache(cacheFile, script.createCachedData()));
+      process.once("exit", () => saveCodeCache(cacheFile, script.createCachedData()));
   } catch (error) {
     if (process.env.GVFX_STACK_TRACES) throw error;
     console.error(
@@ -196,12 +200,12 @@ function run(entry) {
   }
 }
 
-function keepCache(cacheFile, data) {
+function saveCodeCache(cacheFile, data) {
   const [folder, name] = [dirname(cacheFile), basename(cacheFile)];
   for (const other of existsSync(folder) ? readdirSync(folder) : [])
     if (other.endsWith(".cache") && other.startsWith(`${name.split(".")[0]}.`))
       rmSync(join(folder, other), { force: true });
-  keep(cacheFile, data);
+  writeCacheFile(cacheFile, data);
 }
 
 module.exports = { freshBundle, run };

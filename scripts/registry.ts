@@ -11,7 +11,7 @@ import { initCommand } from "./deploy/init/command";
 import { whyCommand } from "./deploy/why/command";
 import { docsCommand, generatedPages, type PageSource } from "./build/docs/command";
 import { diffCommand } from "./deploy/diff/command";
-import { waitUntilHealthy } from "./health/deployed";
+import { waitUntilHealthy } from "./health/post-deploy-check";
 import { doctorCommand } from "./health/doctor/command";
 import { drillCommand } from "./drill/command";
 import { hcpCommand } from "./deploy/hcp/command";
@@ -22,7 +22,7 @@ import { labCommand } from "./lab/command";
 import { leaseCommand } from "./worker/command";
 import { previewCommand } from "./deploy/preview/command";
 import { openCommand } from "./health/inside/open";
-import { insideCommands } from "./health/inside/command";
+import { logsAndExecCommands } from "./health/inside/command";
 import { statusCommand } from "./health/status/command";
 import { renderCommand } from "./build/render";
 import { reviewCommand } from "./deploy/review/command";
@@ -71,7 +71,7 @@ export function createProgram(environment: () => Environment): Command {
     "Check and troubleshoot:": [
       statusCommand(environment),
       whyCommand(environment),
-      ...insideCommands(environment),
+      ...logsAndExecCommands(environment),
       openCommand(environment),
       alertsCommand(environment),
       ...acceptanceCommands(environment),

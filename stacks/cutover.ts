@@ -64,14 +64,14 @@ export class CutoverStack extends PlatformStack {
       dependsOn: [switches.keys],
     });
     // Tokens for the cutover operator and the legacy worker's settings. Read them with `terraform output -raw NAME`.
-    this.token("operator-nomad-token", operator.nomadToken.secretId, "Nomad token of the cutover's operator");
-    this.token(
+    this.addTokenOutput("operator-nomad-token", operator.nomadToken.secretId, "Nomad token of the cutover's operator");
+    this.addTokenOutput(
       "operator-consul-token",
       operator.consulSecretId,
       "Consul token of the cutover's operator, for gvfx lease",
     );
     if (legacyLease.secretId !== undefined)
-      this.token(
+      this.addTokenOutput(
         "legacy-lease-token",
         legacyLease.secretId,
         "Consul token with which the legacy worker holds the lease",
@@ -83,7 +83,7 @@ export class CutoverStack extends PlatformStack {
       });
     }
   }
-  private token(name: string, value: string, description: string): void {
+  private addTokenOutput(name: string, value: string, description: string): void {
     new TerraformOutput(this, name, { value, sensitive: true, description }).overrideLogicalId(name);
   }
 }

@@ -53,7 +53,7 @@ export class LabStack extends PlatformStack {
         lifecycle: { ignoreChanges: ["ipam_config"] },
       }).name,
     };
-    const built = (name: "node" | "legacy" | "exchange") =>
+    const builtImageId = (name: "node" | "legacy" | "exchange") =>
       new DataDockerImage(this, `${name}-image`, { name: lab.images[name] }).id;
     const nodeDns = nodes.map((node) => node.tailnetAddress);
 
@@ -69,10 +69,10 @@ export class LabStack extends PlatformStack {
     registryMachine(this, network, environment);
 
     const ssh = new LabSsh(this, "ssh", [...nodes.map((node) => node.name), witness.name, "legacy"]);
-    const nodeImage = built("node");
+    const nodeImage = builtImageId("node");
     const {
       machines,
-      witness: third,
+      witness: witnessMachine,
       addMachine,
     } = new LabNodes(this, "nodes", {
       ...network,
@@ -100,18 +100,20 @@ export class LabStack extends PlatformStack {
     }
 
     // The exchange's allowlist includes the legacy host, which places orders from its tailnet address.
-    const known = environment.egress ? [...environment.egress.addresses, environment.legacy.host.tailnetAddress] : [];
+    const allowedAddresses = environment.egress
+      ? [...environment.egress.addresses, environment.legacy.host.tailnetAddress]
+      : [];
     new LabMachine(this, "exchange", {
       ...network,
       name: "exchange",
       address: lab.exchange.tailnetAddress,
-      image: built("exchange"),
+      image: builtImageId("exchange"),
       aliases: [OUTSIDE_NAME],
       // Set the variable even when it is empty (any address allowed), because the Docker provider keeps a variable that
       // is removed.
-      env: { KNOWN_ADDRESSES: known.join(" ") },
+      env: { KNOWN_ADDRESSES: allowedAddresses.join(" ") },
     });
-    legacyMachine(this, network, environment, { image: built("legacy"), login: ssh, nodes: machines });
+    legacyMachine(this, network, environment, { image: builtImageId("legacy"), login: ssh, nodes: machines });
     // These machines simulate users' devices, which resolve names through the nodes as with split DNS.
     const devices = {
       device: lab.device.tailnetAddress,
@@ -128,7 +130,7 @@ export class LabStack extends PlatformStack {
         container: { init: true },
       });
 
-    const servers = Object.entries({ ...machines, [witness.name]: third });
+    const servers = Object.entries({ ...machines, [witness.name]: witnessMachine });
     this.login = {
       hostKeys: Object.fromEntries(
         servers.map(([name, { container }]) => [
@@ -139,7 +141,7 @@ export class LabStack extends PlatformStack {
       machines: Object.fromEntries(servers.map(([name, { container }]) => [name, container.id])),
       sshPrivateKey: ssh.privateKey,
     };
-    this.outputs(
+    this.addOutputs(
       {
         ca: authority.caPem,
         ...Object.fromEntries(
@@ -151,7 +153,7 @@ export class LabStack extends PlatformStack {
       },
       false,
     );
-    this.outputs(
+    this.addOutputs(
       {
         "consul-token": consul.managementToken,
         ...(openbao && { "vault-token": openbao.rootToken }),
@@ -161,7 +163,7 @@ export class LabStack extends PlatformStack {
     );
   }
 
-  private outputs(values: Readonly<Record<string, string>>, sensitive: boolean): void {
+  private addOutputs(values: Readonly<Record<string, string>>, sensitive: boolean): void {
     for (const [name, value] of Object.entries(values))
       new TerraformOutput(this, name, { value, sensitive }).overrideLogicalId(name);
   }

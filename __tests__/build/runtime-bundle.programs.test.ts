@@ -16,7 +16,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { programText } from "../../constructs/jobs/program";
 import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
-import { SOURCES } from "../../environments/place";
+import { SOURCE_ROOT } from "../../environments/source-root";
 
 const BUILDER = "constructs/jobs/runtime-bundle.cjs";
 const COMPILER = "constructs/jobs/runtime-compile.cjs";
@@ -32,9 +32,9 @@ beforeEach(() => {
     "environments/compile.cjs",
     ...SOURCE_ENTRIES.map((name) => `runtime/${name}`),
   ])
-    cpSync(join(SOURCES, path), inPackage(path), { recursive: true });
-  cpSync(join(SOURCES, "node_modules/aws4fetch"), inPackage("../aws4fetch"), { recursive: true });
-  symlinkSync(join(SOURCES, "node_modules/esbuild"), inPackage("../esbuild"));
+    cpSync(join(SOURCE_ROOT, path), inPackage(path), { recursive: true });
+  cpSync(join(SOURCE_ROOT, "node_modules/aws4fetch"), inPackage("../aws4fetch"), { recursive: true });
+  symlinkSync(join(SOURCE_ROOT, "node_modules/esbuild"), inPackage("../esbuild"));
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 

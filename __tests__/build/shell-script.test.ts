@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { loadShellScript } from "../../constructs/shell-script";
-import { SOURCES } from "../../environments/place";
+import { SOURCE_ROOT } from "../../environments/source-root";
 
 function load(source: string, values?: Record<string, string | number>): string {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-script-"));
   try {
     writeFileSync(join(folder, "example.sh"), source);
-    return loadShellScript(relative(SOURCES, join(folder, "example.sh")), values);
+    return loadShellScript(relative(SOURCE_ROOT, join(folder, "example.sh")), values);
   } finally {
     rmSync(folder, { recursive: true });
   }

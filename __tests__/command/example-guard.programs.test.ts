@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { production } from "../../environments/example";
-import { answersItself } from "../../scripts/build/docs/reference-commands";
+import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
 import { commandPath } from "../../scripts/command/invocation";
 import { somebodys } from "../environments/somebody";
@@ -64,7 +64,7 @@ const NOT_RUN = ["preview", "render", "docs", "images build", "lab load", "drill
 const OTHER_ENDING = /^(doctor|init|lab|review|hcp|data validate|kit (restore|keys))\b/;
 
 const namesBelow = (command: Command): string[] => [
-  ...(command.parent && (command.commands.length === 0 || answersItself(command)) ? [commandPath(command)] : []),
+  ...(command.parent && (command.commands.length === 0 || hasActionHandler(command)) ? [commandPath(command)] : []),
   ...command.commands.flatMap(namesBelow),
 ];
 

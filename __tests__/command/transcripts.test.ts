@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { answersItself } from "../../scripts/build/docs/reference-commands";
+import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
 import { commandPath } from "../../scripts/command/invocation";
 import { environment } from "../jobs/worked-example";
@@ -18,7 +18,7 @@ const OF_REAL_MACHINES: readonly string[] = [
 
 const names: string[] = [];
 const walk = (command: Command): void => {
-  if (command.parent && (command.commands.length === 0 || answersItself(command))) names.push(commandPath(command));
+  if (command.parent && (command.commands.length === 0 || hasActionHandler(command))) names.push(commandPath(command));
   command.commands.forEach(walk);
 };
 walk(createProgram(() => environment));

@@ -8,7 +8,7 @@ import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { deployCommand } from "../../scripts/deploy/command";
-import { reportRunWaits } from "../../scripts/systems/terraform/run-waits";
+import { reportRunWaits } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import { openClaims } from "../../scripts/procedure/open-claims";

@@ -6,8 +6,8 @@ import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { tailnetPolicy } from "../../constructs/tailnet/policy";
 import { drillCommand } from "../../scripts/drill/command";
 import { loadEnvironment } from "../../environments/load";
-import { attemptsOf, triedPorts } from "../../scripts/drill/access/attempts";
-import { reachedFrom } from "../../scripts/drill/access/connections";
+import { planAttempts, portsToTest } from "../../scripts/drill/access/attempts";
+import { findReachableTargets } from "../../scripts/drill/access/connections";
 import { run } from "../../scripts/systems/run";
 import type { ProbeHost } from "../../scripts/systems/connection";
 import { expectTranscript } from "../command/transcript";
@@ -17,7 +17,7 @@ import { PRODUCTION } from "../tailnet/stack";
 const policy = tailnetPolicy(PRODUCTION);
 const machines = tailnetMachines(PRODUCTION);
 const granted = (known: readonly string[], address = ""): string[] =>
-  attemptsOf(policy, { name: "one", address, known }, machines)
+  planAttempts(policy, { name: "one", address, known }, machines)
     .filter((attempt) => attempt.granted)
     .map(({ to, port }) => `${to.name}:${port}`);
 
@@ -40,10 +40,10 @@ test("a machine has the grants of all its tags, and only the data node exposes t
 
 test("skips connections between foreign machines, and also probes ports that no grant covers", () => {
   const consul = machines.find(({ name }) => name === "consul-1")!;
-  expect(new Set(attemptsOf(policy, consul, machines).map(({ to }) => to.name))).toEqual(
+  expect(new Set(planAttempts(policy, consul, machines).map(({ to }) => to.name))).toEqual(
     new Set(["server-1", "server-2", "legacy"]),
   );
-  expect(triedPorts(policy)).toEqual(expect.arrayContaining([9, 22, 20_000, 32_000]));
+  expect(portsToTest(policy)).toEqual(expect.arrayContaining([9, 22, 20_000, 32_000]));
 });
 
 describe("the command", () => {
@@ -117,7 +117,7 @@ describe("connections", () => {
     known: [],
     run: async (script) => (await run("sh", ["-c", script])).output.split("\n"),
   };
-  const tried = (...targets: string[]) => reachedFrom(here, targets, none);
+  const tried = (...targets: string[]) => findReachableTargets(here, targets, none);
 
   test("both an open and a closed port count as reachable", async () => {
     const server = createServer().listen(0, "127.0.0.1");
@@ -132,11 +132,13 @@ describe("connections", () => {
       ...here,
       run: async (script: string) => here.run(script.replaceAll("sleep ", "no-such-program "), none),
     };
-    await expect(reachedFrom(bare, ["127.0.0.1:9"], none)).rejects.toThrow(/tried 0 of 1 .*no-such-program/);
+    await expect(findReachableTargets(bare, ["127.0.0.1:9"], none)).rejects.toThrow(/tried 0 of 1 .*no-such-program/);
   });
 
   test("a machine that could not probe is not reported as reaching nothing", async () => {
     const mute = { ...here, run: async () => ["sh: xargs: not found"] };
-    await expect(reachedFrom(mute, ["127.0.0.1:9"], none)).rejects.toThrow(/^here tried 0 of 1 .*xargs: not found$/);
+    await expect(findReachableTargets(mute, ["127.0.0.1:9"], none)).rejects.toThrow(
+      /^here tried 0 of 1 .*xargs: not found$/,
+    );
   });
 });

@@ -6,15 +6,15 @@ import { setTimeout as pause } from "node:timers/promises";
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
-import { plainJob } from "../../scripts/drill/job-variants";
-import { LabActs } from "../../scripts/drill/lab-acts";
+import { plainWorkerJob } from "../../scripts/drill/job-variants";
+import { LabOperatorActions } from "../../scripts/drill/lab-actions";
 import { LabFaults } from "../../scripts/drill/lab-faults";
 import type { NomadOperator, RegisteredJob } from "../../scripts/systems/nomad/operator";
 import { Interrupted } from "../../scripts/command/errors";
-import { giveBack } from "../../scripts/drill/give-back";
+import { runCleanupSteps } from "../../scripts/drill/cleanup";
 import { WorkerJobs } from "../../scripts/drill/worker-jobs";
-import { Breaker } from "../../scripts/lab/break/breaker";
-import { Ledger } from "../../scripts/lab/break/ledger";
+import { FaultInjector } from "../../scripts/lab/break/fault-injector";
+import { FaultLedger } from "../../scripts/lab/break/ledger";
 import { labMachines } from "../../scripts/systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../../scripts/systems/nomad/client";
 import { problem } from "../command/problem";
@@ -34,12 +34,12 @@ const INIT = "  90 /sbin/docker-init -- bun";
 class Setting {
   readonly done: string[] = [];
   readonly registered = new Map<string, RegisteredJob>(
-    [worker, plainJob(worker, env, "server-1")].map((job) => [job.ID, job]),
+    [worker, plainWorkerJob(worker, env, "server-1")].map((job) => [job.ID, job]),
   );
   readonly engine = new EngineDouble(machines.map(({ container }) => container));
   readonly marks: string[] = [];
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-acts-"));
-  readonly ledger = new Ledger(join(this.folder, "broken.json"));
+  readonly ledger = new FaultLedger(join(this.folder, "broken.json"));
   private readonly note =
     (what: string) =>
     async (...args: unknown[]) =>
@@ -97,14 +97,14 @@ class Setting {
     restartAllocation: this.note("restart"),
   } as unknown as NomadClient;
   readonly jobs = new WorkerJobs(env, machines.slice(0, 2), this.engine, this.client, this.operator);
-  readonly acts = new LabActs({
+  readonly acts = new LabOperatorActions({
     jobs: this.jobs,
     engine: this.engine,
     terraform: { apply: async (...args) => (this.done.push(`terraform ${JSON.stringify(args)}`), this.apply()) },
     workerNode: () => "server-1",
     dataDir: "/var/lib/nomad",
     wait: async () => this.wait(),
-    wallAhead: () => this.wallAhead(),
+    wallClockOffset: () => this.wallAhead(),
   });
   wait = async (): Promise<void> => undefined;
   apply = async (): Promise<void> => undefined;
@@ -117,7 +117,7 @@ class Setting {
 
   constructor() {
     this.engine.inside(server1.container).place(CONTAINERS);
-    const breaker = new Breaker({
+    const breaker = new FaultInjector({
       engine: this.engine,
       machines,
       network: lab.network.name,
@@ -151,7 +151,7 @@ afterEach(() => rmSync(at.folder, { recursive: true, force: true }));
 
 describe("operator actions", () => {
   test("a drain applies to the node, and ends with the case", async () => {
-    const { heal } = await at.acts.do("drain", at.mark);
+    const { heal } = await at.acts.perform("drain", at.mark);
     expect(at.done).toEqual(["drain server-1"]);
     await heal!();
     expect(at.done).toEqual(["drain server-1", "open server-1"]);
@@ -159,12 +159,12 @@ describe("operator actions", () => {
   });
 
   test("a redeploy registers both jobs once, and concurrent deploys register each twice", async () => {
-    await at.acts.do("redeploy", at.mark);
+    await at.acts.perform("redeploy", at.mark);
     const version = (id: string) => at.registered.get(id)!.Meta?.drill;
     expect([version("gvfx-worker"), version("gvfx-worker-plain")]).toEqual([expect.any(String), expect.any(String)]);
     const before = version("gvfx-worker");
     at.done.length = 0;
-    await at.acts.do("deploy-twice", at.mark);
+    await at.acts.perform("deploy-twice", at.mark);
     expect(at.done.sort()).toEqual([
       "register gvfx-worker x1",
       "register gvfx-worker x1",
@@ -175,28 +175,28 @@ describe("operator actions", () => {
   });
 
   test("a crashing version is watched until Nomad reverts it", async () => {
-    const acts = new LabActs({
+    const acts = new LabOperatorActions({
       jobs: at.jobs,
       engine: at.engine,
       terraform: { apply: async () => undefined },
       workerNode: () => "server-1",
       dataDir: "/d",
       wait: async () => void at.registered.set("gvfx-worker", worker),
-      wallAhead: () => 0,
+      wallClockOffset: () => 0,
     });
-    await acts.do("bad-redeploy", at.mark);
+    await acts.perform("bad-redeploy", at.mark);
     // If the version were not reverted, the event would include the time waited.
     expect(at.marks).toEqual([expect.stringMatching(/^action: /), expect.stringMatching(/^seen: \D+$/)]);
   });
 
   test("restart and stop affect the allocations of both jobs, and no others", async () => {
-    await at.acts.do("restart-job", at.mark);
-    await at.acts.do("stop-allocation", at.mark);
+    await at.acts.perform("restart-job", at.mark);
+    await at.acts.perform("stop-allocation", at.mark);
     expect(at.done.sort()).toEqual(["restart aaaaaaaa-1", "restart bbbbbbbb-2", "stop aaaaaaaa-1", "stop bbbbbbbb-2"]);
   });
 
   test("stop then run keeps the job's history; a replacement purges it, through Terraform for the platform's job", async () => {
-    await at.acts.do("stop-then-run", at.mark);
+    await at.acts.perform("stop-then-run", at.mark);
     expect(at.done.sort()).toEqual([
       "deregister gvfx-worker false",
       "deregister gvfx-worker-plain false",
@@ -204,7 +204,7 @@ describe("operator actions", () => {
       "register gvfx-worker-plain x1",
     ]);
     at.done.length = 0;
-    await at.acts.do("replace", at.mark);
+    await at.acts.perform("replace", at.mark);
     expect(at.done.sort()).toEqual([
       "deregister gvfx-worker-plain true",
       "register gvfx-worker-plain x1",
@@ -214,14 +214,14 @@ describe("operator actions", () => {
 
   test("stopping a job fails if its allocations never stop", async () => {
     Object.assign(at.operator, { deregister: async () => undefined });
-    await expect(at.acts.do("stop-then-run", at.mark)).rejects.toThrow(
+    await expect(at.acts.perform("stop-then-run", at.mark)).rejects.toThrow(
       problem("not-stopped", { job: expect.stringMatching(/^gvfx-worker/) }),
     );
   });
 
   test("a stopped job is registered again even after an interrupt", async () => {
     at.wait = async () => Promise.reject(new Interrupted());
-    await expect(at.acts.do("stop-then-run", at.mark)).rejects.toThrow(Interrupted);
+    await expect(at.acts.perform("stop-then-run", at.mark)).rejects.toThrow(Interrupted);
     expect(at.done.filter((what) => what.startsWith("register")).map((what) => what.split(" ")[1])).toEqual([
       "gvfx-worker",
       "gvfx-worker-plain",
@@ -234,7 +234,7 @@ describe("operator actions", () => {
     at.apply = () => new Promise((done) => (destroyed = done));
     let over = false;
     const acted = at.acts
-      .do("replace", at.mark)
+      .perform("replace", at.mark)
       .catch((error: Error) => error)
       .finally(() => (over = true));
     await pause(20);
@@ -246,7 +246,7 @@ describe("operator actions", () => {
   test.each(["scale-to-2", "register-count-2"] as const)(
     "%s: returns Nomad's refusal for the platform's worker, and resets the plain job to one afterwards",
     async (act) => {
-      const { refused, heal } = await at.acts.do(act, at.mark);
+      const { refused, heal } = await at.acts.perform(act, at.mark);
       expect(refused).toBe("must not be greater than maximum: 2 > 1");
       at.done.length = 0;
       await heal!();
@@ -256,11 +256,11 @@ describe("operator actions", () => {
 
   test("another error is not mistaken for a refusal", async () => {
     Object.assign(at.operator, { scale: async () => Promise.reject(new Error("nobody answers")) });
-    await expect(at.acts.do("scale-to-2", at.mark)).rejects.toThrow("nobody answers");
+    await expect(at.acts.perform("scale-to-2", at.mark)).rejects.toThrow("nobody answers");
   });
 
   test("the wall clock is moved forward, backward and reset, from outside the containers", async () => {
-    await at.acts.do("clock-jump", at.mark);
+    await at.acts.perform("clock-jump", at.mark);
     const written = at.engine.calls.filter((call) => call.includes("wall-clock"));
     expect(
       written
@@ -276,7 +276,7 @@ describe("operator actions", () => {
     ["is not to be seen", () => undefined],
   ])("a wall clock that %s does not count as a fault", async (_, wallAhead) => {
     at.wallAhead = wallAhead;
-    await expect(at.acts.do("clock-jump", at.mark)).rejects.toThrow(
+    await expect(at.acts.perform("clock-jump", at.mark)).rejects.toThrow(
       problem("no-fault", { at: "clock", seconds: 3_600 }),
     );
   });
@@ -287,7 +287,7 @@ describe("faults", () => {
     ["worker-node", "server-1"],
     ["leader", "witness"],
   ] as const)("a lasting fault at the %s stays in the lab's ledger until it is healed", async (place, name) => {
-    const { heal } = await at.faults.last("pause", place, at.mark);
+    const { heal } = await at.faults.injectLasting("pause", place, at.mark);
     expect(at.ledger.read()).toMatchObject([{ fault: "pause", name }]);
     await heal();
     expect(at.ledger.read()).toEqual([]);
@@ -295,29 +295,29 @@ describe("faults", () => {
   });
 
   test("a fault at the leader is confirmed by a new leader while it lasts", async () => {
-    const { confirm } = await at.faults.last("pause", "leader", at.mark);
+    const { confirm } = await at.faults.injectLasting("pause", "leader", at.mark);
     await expect(confirm!()).rejects.toThrow(problem("no-fault", { at: "witness" }));
     at.nomadLeader = "server-2";
     await confirm!();
     expect(at.marks).toEqual([expect.stringMatching(/^fault: witness: /), expect.stringMatching(/^seen: server-2 /)]);
-    expect((await at.faults.last("pause", "worker-node", at.mark)).confirm).toBeUndefined();
+    expect((await at.faults.injectLasting("pause", "worker-node", at.mark)).confirm).toBeUndefined();
   });
 
   test("a restart of Consul's leader that leaves it running does not count as a fault", async () => {
     at.engine.answers.set("restart gvfx-lab-consul-2", { status: 0, output: "", stderr: "" });
-    await expect(at.faults.happen("restart-consul-leader", at.mark)).rejects.toThrow(
+    await expect(at.faults.injectMomentary("restart-consul-leader", at.mark)).rejects.toThrow(
       problem("no-fault", { at: "consul-2" }),
     );
   });
 
   test("all Consul servers stop at once", async () => {
-    await at.faults.last("stop", "consul", at.mark);
+    await at.faults.injectLasting("stop", "consul", at.mark);
     expect(at.ledger.read().map(({ name }) => name)).toEqual(["consul-1", "consul-2", "consul-3"]);
   });
 
   test("both workers' containers are paused and resumed", async () => {
     const inner = at.engine.inside(server1.container);
-    const { heal } = await at.faults.last("pause", "workers", at.mark);
+    const { heal } = await at.faults.injectLasting("pause", "workers", at.mark);
     expect(inner.calls.filter((call) => call.startsWith("pause"))).toEqual(CONTAINERS.map((name) => `pause ${name}`));
     await heal();
     expect(inner.calls.filter((call) => call.startsWith("unpause")).sort()).toEqual(
@@ -337,7 +337,7 @@ describe("faults", () => {
       output: `PID COMMAND\n${INIT} run src/jobs/worker.ts\n  97 bun run src/jobs/worker.ts\n`,
       stderr: "",
     });
-    await at.faults.happen("kill-wrapper", at.mark);
+    await at.faults.injectMomentary("kill-wrapper", at.mark);
     expect(at.engine.calls.sort()).toEqual(["exec gvfx-lab-server-1 kill -9 91", "exec gvfx-lab-server-1 kill -9 97"]);
   });
 
@@ -346,7 +346,7 @@ describe("faults", () => {
     ["kill-engine", "docker"],
   ] as const)("%s that finds no process, or does not end it, does not count as a fault", async (fault, unit) => {
     at.answerMainPids(unit, "0");
-    await expect(at.faults.happen(fault, at.mark)).rejects.toThrow(problem("nothing-to-kill", { unit }));
+    await expect(at.faults.injectMomentary(fault, at.mark)).rejects.toThrow(problem("nothing-to-kill", { unit }));
     expect(at.marks).toEqual([]);
     at.answerMainPids(unit, "71");
     jest.spyOn(Date, "now").mockImplementation(
@@ -355,7 +355,7 @@ describe("faults", () => {
         return () => (now += 4_000);
       })(),
     );
-    await expect(at.faults.happen(fault, at.mark)).rejects.toThrow(problem("no-fault", { process: "71" }));
+    await expect(at.faults.injectMomentary(fault, at.mark)).rejects.toThrow(problem("no-fault", { process: "71" }));
     jest.restoreAllMocks();
   });
 
@@ -365,7 +365,7 @@ describe("faults", () => {
     ["restart-consul-leader", "restart gvfx-lab-consul-2"],
   ] as const)("%s", async (fault, call) => {
     for (const unit of ["nomad", "docker"]) at.answerMainPids(unit, "71", "72");
-    await at.faults.happen(fault, at.mark);
+    await at.faults.injectMomentary(fault, at.mark);
     expect(at.engine.calls).toContain(call);
     expect(at.marks[0]).toMatch(/^fault: /);
     expect(at.ledger.read()).toEqual([]);
@@ -380,7 +380,7 @@ describe("faults", () => {
 });
 
 describe("leftovers of a killed drill", () => {
-  const clean = () => giveBack([() => at.jobs.removePlain(), () => at.jobs.restoreLeased({ versions: true })]);
+  const clean = () => runCleanupSteps([() => at.jobs.removePlain(), () => at.jobs.restoreLeased({ versions: true })]);
 
   test("a worker that was stopped is registered again", async () => {
     await clean();
@@ -396,7 +396,7 @@ describe("leftovers of a killed drill", () => {
     expect(left).toMatch(/gvfx-worker .*npm run lab$/s);
     expect(left).not.toContain("drill clean");
     expect(at.done).toEqual(["deregister gvfx-worker-plain true"]);
-    await expect(giveBack([async () => Promise.reject(new Error("no engine"))])).rejects.toThrow(
+    await expect(runCleanupSteps([async () => Promise.reject(new Error("no engine"))])).rejects.toThrow(
       /no engine\n.*: npm run gvfx -- drill clean$/,
     );
   });

@@ -1,6 +1,11 @@
 import { readFileSync } from "node:fs";
-import { deathsOf, marginsOf, replacementsOf, takeOversOf } from "../../scripts/drill/analysis-margins";
-import type { CaseRun, LeasePhase, Stretch } from "../../scripts/drill/result";
+import {
+  measureShutdownTimes,
+  computeMargins,
+  measureReplacementTimes,
+  measureTakeoverTimes,
+} from "../../scripts/drill/analysis-margins";
+import type { CaseRun, LeasePhase, RunningInterval } from "../../scripts/drill/result";
 import { exampleReport } from "./report-example";
 
 const phase = (
@@ -10,7 +15,7 @@ const phase = (
   reason: string | null = null,
   allocation = `on-${node}`,
 ): LeasePhase => ({ at, node, allocation, phase: name, reason });
-const ran = (node: string, from: number, to: number): Stretch => ({
+const ran = (node: string, from: number, to: number): RunningInterval => ({
   policy: "lease",
   instance: `${node}-${from}`,
   node,
@@ -42,7 +47,7 @@ describe("time from the last renewal to the worker's death", () => {
   };
 
   test("runs from sending the renewal until all processes are confirmed dead, with one sample per lost lease", () => {
-    expect(deathsOf(run(given))).toEqual([9_180]);
+    expect(measureShutdownTimes(run(given))).toEqual([9_180]);
     const twice = {
       phases: [
         ...given.phases,
@@ -53,20 +58,20 @@ describe("time from the last renewal to the worker's death", () => {
       ],
       stretches: [...given.stretches, ran("a", 31_100, 49_200)],
     };
-    expect(deathsOf(run(twice))).toEqual([9_180, 9_600]);
+    expect(measureShutdownTimes(run(twice))).toEqual([9_180, 9_600]);
   });
 
   test("includes ticks that a worker writes after it was reported dead", () => {
-    expect(deathsOf(run({ ...given, stretches: [ran("a", 0, 22_000)] }))).toEqual([12_000]);
+    expect(measureShutdownTimes(run({ ...given, stretches: [ran("a", 0, 22_000)] }))).toEqual([12_000]);
   });
 
   test("ends one tick after the last if the death was not logged", () => {
-    expect(deathsOf(run({ ...given, phases: given.phases.slice(0, 2) }))).toEqual([9_200]);
+    expect(measureShutdownTimes(run({ ...given, phases: given.phases.slice(0, 2) }))).toEqual([9_200]);
   });
 
   test("ignores a wrapper that was frozen together with its worker", () => {
     expect(
-      deathsOf(
+      measureShutdownTimes(
         run({
           phases: [
             phase(0, "a", "active"),
@@ -81,7 +86,7 @@ describe("time from the last renewal to the worker's death", () => {
 
   test("ignores a requested stop", () => {
     expect(
-      deathsOf(
+      measureShutdownTimes(
         run({
           phases: [
             phase(0, "a", "active"),
@@ -107,7 +112,7 @@ describe("takeover time", () => {
   const taken = (): LeasePhase => phase(41_500, "b", "active");
   test("counts from the last renewal if it is logged, or from the last tick if the log ended with the worker", () => {
     expect(
-      takeOversOf(
+      measureTakeoverTimes(
         run({
           phases: [
             phase(0, "a", "active"),
@@ -122,7 +127,7 @@ describe("takeover time", () => {
       ),
     ).toEqual([31_500]);
     expect(
-      takeOversOf(
+      measureTakeoverTimes(
         run({ phases: [phase(0, "a", "active"), standby, taken()], stretches: [ran("a", 100, 10_200)] }),
         EXPIRY,
       ),
@@ -130,14 +135,14 @@ describe("takeover time", () => {
   });
 
   test("does not need the log of a lost node", () => {
-    expect(takeOversOf(run({ phases: [standby, taken()], stretches: [ran("a", 100, 10_200)] }), EXPIRY)).toEqual([
-      31_300,
-    ]);
+    expect(
+      measureTakeoverTimes(run({ phases: [standby, taken()], stretches: [ran("a", 100, 10_200)] }), EXPIRY),
+    ).toEqual([31_300]);
   });
 
   test("ignores a contender that entered standby only after the lease expired", () => {
     expect(
-      takeOversOf(
+      measureTakeoverTimes(
         run({
           phases: [phase(0, "a", "active"), phase(36_000, "b", "standby"), phase(37_000, "b", "active")],
           stretches: [ran("a", 100, 10_200)],
@@ -149,7 +154,7 @@ describe("takeover time", () => {
 
   test("includes a wrapper that restarted within its allocation", () => {
     expect(
-      takeOversOf(
+      measureTakeoverTimes(
         run({
           phases: [
             phase(0, "a", "active"),
@@ -166,7 +171,7 @@ describe("takeover time", () => {
 
   test("ignores a released lease and the first acquisition", () => {
     expect(
-      takeOversOf(
+      measureTakeoverTimes(
         run({
           phases: [
             phase(0, "a", "active"),
@@ -191,13 +196,13 @@ test("a replacement is an allocation that did not exist before the fault", () =>
     phase(16_000, "b", "standby", "starting"),
     phase(40_000, "b", "active"),
   ];
-  expect(replacementsOf(run({ events, phases }))).toEqual([11_000]);
-  expect(replacementsOf(run({ events, phases: phases.slice(0, 2) }))).toEqual([]);
+  expect(measureReplacementTimes(run({ events, phases }))).toEqual([11_000]);
+  expect(measureReplacementTimes(run({ events, phases: phases.slice(0, 2) }))).toEqual([]);
 });
 
 describe("margins of a report", () => {
   test("give the longest sample, the bound and the sample count", () => {
-    const margins = marginsOf(exampleReport());
+    const margins = computeMargins(exampleReport());
     expect(margins).toEqual({
       "hand-over": { measuredMs: 2_080, of: 5_000, samples: 3 },
       "node-lost": { measuredMs: 38_730, of: 45_000, samples: 12 },
@@ -212,8 +217,8 @@ describe("margins of a report", () => {
   test("take no sample from an aborted run, and are omitted for an unknown bound", () => {
     const report = exampleReport();
     const broken = { ...report, runs: report.runs.map((it) => ({ ...it, error: "no answer" })) };
-    expect(marginsOf(broken)).toEqual({});
+    expect(computeMargins(broken)).toEqual({});
     const { "lease.deadAfter": _, ...values } = report.settings.values;
-    expect(marginsOf({ ...report, settings: { ...report.settings, values } })).not.toHaveProperty("dead-after");
+    expect(computeMargins({ ...report, settings: { ...report.settings, values } })).not.toHaveProperty("dead-after");
   });
 });

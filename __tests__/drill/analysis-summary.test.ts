@@ -1,5 +1,10 @@
 import fc from "../properties";
-import { runsMissing, spread, summariesOf, verdictOf as verdict } from "../../scripts/drill/analysis-summary";
+import {
+  countMissingRuns,
+  worstAndMedian,
+  summarizeCases,
+  drillVerdict as verdict,
+} from "../../scripts/drill/analysis-summary";
 import type { DrillReport } from "../../scripts/drill/result";
 import { exampleReport } from "./report-example";
 
@@ -8,11 +13,11 @@ const [run] = report.runs;
 const held = report.runs.filter(({ error }) => error === null);
 
 test("worst and median over the repetitions", () => {
-  expect(spread([300, 100, 200])).toEqual({ worst: 300, median: 200 });
-  expect(spread([4, 1])).toEqual({ worst: 4, median: 2.5 });
+  expect(worstAndMedian([300, 100, 200])).toEqual({ worst: 300, median: 200 });
+  expect(worstAndMedian([4, 1])).toEqual({ worst: 4, median: 2.5 });
   fc.assert(
     fc.property(fc.array(fc.nat(), { minLength: 1 }), (values) => {
-      const { worst, median } = spread(values);
+      const { worst, median } = worstAndMedian(values);
       expect(values).toContain(worst);
       expect(values.every((value) => value <= worst)).toBe(true);
       expect(values.filter((value) => value < median).length).toBeLessThanOrEqual(values.length / 2);
@@ -22,7 +27,7 @@ test("worst and median over the repetitions", () => {
 });
 
 test("a case's summary aggregates its repetitions", () => {
-  const summary = summariesOf(report).find(({ caseId }) => caseId === "partition-90s")!;
+  const summary = summarizeCases(report).find(({ caseId }) => caseId === "partition-90s")!;
   expect(summary).toMatchObject({
     runs: 3,
     measured: 3,
@@ -36,9 +41,9 @@ test("a case's summary aggregates its repetitions", () => {
 });
 
 test("an aborted run counts as started, not as passed or measured", () => {
-  const summary = summariesOf(report).find(({ caseId }) => caseId === "engine-killed")!;
+  const summary = summarizeCases(report).find(({ caseId }) => caseId === "engine-killed")!;
   expect(summary).toMatchObject({ runs: 3, measured: 2, passed: 2 });
-  const none = summariesOf({ runs: [{ ...run, error: "no answer" }] });
+  const none = summarizeCases({ runs: [{ ...run, error: "no answer" }] });
   expect(none).toMatchObject([{ runs: 1, measured: 0, passed: 0, policies: null, recoveredMs: null }]);
 });
 
@@ -48,7 +53,7 @@ test("a worker that ends one repetition down or unhealthy is reported so in the 
     recoveredMs: null,
     measures: { ...run.measures, lease: { ...run.measures.lease, downForMs: null } },
   };
-  const [summary] = summariesOf({ runs: [run, down] });
+  const [summary] = summarizeCases({ runs: [run, down] });
   expect(summary.policies!.lease.downForMs).toBeNull();
   expect(summary.policies!.plain.downForMs).not.toBeNull();
   expect(summary.recoveredMs).toBeNull();
@@ -76,7 +81,7 @@ describe("the verdict", () => {
     expect(verdictOf({ runs: held, notRun: [{ caseId: "x", title: "x", why: "x" }] })).toBe("incomplete"));
   test("incomplete: a repetition is missing, though another case has one more", () => {
     expect(verdictOf({ runs: held, notRun: [], settings: { ...report.settings, repetitions: 3 } })).toBe("incomplete");
-    expect(runsMissing({ runs: held, settings: { ...report.settings, repetitions: 3 } })).toBe(1);
+    expect(countMissingRuns({ runs: held, settings: { ...report.settings, repetitions: 3 } })).toBe(1);
   });
   test("incomplete: nothing was run", () => expect(verdictOf({ runs: [], notRun: [] })).toBe("incomplete"));
   test("failed: a run without expectations proves nothing", () =>

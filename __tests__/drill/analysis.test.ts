@@ -1,8 +1,21 @@
 import fc from "../properties";
-import { disturbedAt, measuresOf, overlapsIn, pausesOf, type Observed } from "../../scripts/drill/analysis";
-import { gapsOf, longest, overlapsOf, sumOf, within, type Held } from "../../scripts/drill/analysis-intervals";
-import { readTicks, stretchesOf, type Tick } from "../../scripts/drill/analysis-ticks";
-import { FROZEN_AFTER_MS, STALLED_FOR_MS, TICK_MS, type Policy, type Stretch } from "../../scripts/drill/result";
+import {
+  firstDisruptionTime,
+  measurePolicy,
+  findWorkerOverlaps,
+  findWorkerGaps,
+  type RunObservations,
+} from "../../scripts/drill/analysis";
+import {
+  findGaps,
+  longestInterval,
+  findOverlaps,
+  totalLength,
+  clipToWindow,
+  type InstanceInterval,
+} from "../../scripts/drill/analysis-intervals";
+import { parseTicks, groupTicksIntoIntervals, type Tick } from "../../scripts/drill/analysis-ticks";
+import { FROZEN_AFTER_MS, MAX_STALL_MS, TICK_MS, type Policy, type RunningInterval } from "../../scripts/drill/result";
 
 /** Ticks of one instance, every 100 ms, the last one included. */
 const ticking = (instance: string, from: number, to: number): Tick[] =>
@@ -12,7 +25,13 @@ const ticking = (instance: string, from: number, to: number): Tick[] =>
     wall: 1_700_000_000_000 + from + seq * TICK_MS,
     instance,
   }));
-const ran = (instance: string, from: number, to: number, policy: Policy = "lease", node = "server-1"): Stretch => ({
+const ran = (
+  instance: string,
+  from: number,
+  to: number,
+  policy: Policy = "lease",
+  node = "server-1",
+): RunningInterval => ({
   policy,
   instance,
   node,
@@ -20,8 +39,8 @@ const ran = (instance: string, from: number, to: number, policy: Policy = "lease
   to,
   ticks: Math.floor((to - from) / TICK_MS) + 1,
 });
-const held = (instance: string, from: number, to: number): Held => ({ instance, from, to });
-const run = (stretches: readonly Stretch[], more: Partial<Observed> = {}): Observed => ({
+const held = (instance: string, from: number, to: number): InstanceInterval => ({ instance, from, to });
+const run = (stretches: readonly RunningInterval[], more: Partial<RunObservations> = {}): RunObservations => ({
   from: 0,
   to: 10_000,
   events: [],
@@ -32,7 +51,7 @@ const run = (stretches: readonly Stretch[], more: Partial<Observed> = {}): Obser
 
 /** Brute-force reference that checks every millisecond instead of interval boundaries. */
 const everyMs = (
-  times: readonly Held[],
+  times: readonly InstanceInterval[],
   from: number,
   to: number,
 ): { readonly twoOrMore: number; readonly longestNone: number } => {
@@ -57,7 +76,7 @@ const someTimes = fc.array(
 
 describe("ticks", () => {
   test("are parsed; a killed worker's partial line is ignored, even if it looks valid", () => {
-    const { ticks, unreadable } = readTicks(
+    const { ticks, unreadable } = parseTicks(
       "1 1000 1700000000000 host-7-ab\n2 1100.25 1700000000100 host-7-ab\nrubbish\n\n3 12",
     );
     expect(ticks).toEqual([
@@ -65,7 +84,7 @@ describe("ticks", () => {
       { seq: 2, at: 1100.25, wall: 1_700_000_000_100, instance: "host-7-ab" },
     ]);
     expect(unreadable).toEqual(["rubbish", "3 12"]);
-    expect(readTicks("3 1200 1700000000200 host-7-a").ticks).toEqual([]);
+    expect(parseTicks("3 1200 1700000000200 host-7-a").ticks).toEqual([]);
   });
 
   test("one stretch per instance, for lines in any order, regardless of the wall clock", () => {
@@ -73,7 +92,7 @@ describe("ticks", () => {
       ...tick,
       wall: index % 2 ? 0 : 9e12,
     }));
-    expect(stretchesOf("plain", "server-2", ticks)).toEqual([
+    expect(groupTicksIntoIntervals("plain", "server-2", ticks)).toEqual([
       ran("a", 0, 400, "plain", "server-2"),
       ran("b", 500, 900, "plain", "server-2"),
     ]);
@@ -81,22 +100,30 @@ describe("ticks", () => {
 
   test("a pause of up to 500 ms is attributed to load, and a longer one to a frozen worker", () => {
     expect(
-      stretchesOf("lease", "server-1", [...ticking("a", 0, 400), ...ticking("a", 400 + FROZEN_AFTER_MS, 1_200)]),
+      groupTicksIntoIntervals("lease", "server-1", [
+        ...ticking("a", 0, 400),
+        ...ticking("a", 400 + FROZEN_AFTER_MS, 1_200),
+      ]),
     ).toHaveLength(1);
     expect(
-      stretchesOf("lease", "server-1", [...ticking("a", 0, 400), ...ticking("a", 401 + FROZEN_AFTER_MS, 1_301)]),
+      groupTicksIntoIntervals("lease", "server-1", [
+        ...ticking("a", 0, 400),
+        ...ticking("a", 401 + FROZEN_AFTER_MS, 1_301),
+      ]),
     ).toEqual([ran("a", 0, 400), ran("a", 901, 1_301)]);
   });
 
   test("a single tick lasts a millisecond", () => {
-    expect(stretchesOf("lease", "server-1", ticking("a", 700, 700))).toEqual([{ ...ran("a", 700, 701), ticks: 1 }]);
+    expect(groupTicksIntoIntervals("lease", "server-1", ticking("a", 700, 700))).toEqual([
+      { ...ran("a", 700, 701), ticks: 1 },
+    ]);
   });
 
   test("every tick is in exactly one stretch of its instance, and no stretch has a pause", () => {
     fc.assert(
       fc.property(fc.array(fc.record({ instance: fc.constantFrom("a", "b"), at: fc.nat(20_000) })), (times) => {
         const ticks = times.map((time, seq) => ({ ...time, seq, wall: 0 }));
-        const stretches = stretchesOf("lease", "server-1", ticks);
+        const stretches = groupTicksIntoIntervals("lease", "server-1", ticks);
         expect(stretches.reduce((sum, stretch) => sum + stretch.ticks, 0)).toBe(ticks.length);
         for (const { instance, from, to } of stretches) {
           const own = ticks
@@ -116,12 +143,12 @@ describe("overlaps and gaps", () => {
       fc.property(someTimes, fc.nat(200), fc.nat(300), (times, from, length) => {
         const window = { from, to: from + length };
         const brute = everyMs(times, window.from, window.to);
-        const gaps = gapsOf(
+        const gaps = findGaps(
           times.filter((time) => time.to > time.from),
           window,
         );
-        expect(sumOf(overlapsOf(within(times, window)))).toBe(brute.twoOrMore);
-        expect(longest(gaps) ? sumOf([longest(gaps)!]) : 0).toBe(brute.longestNone);
+        expect(totalLength(findOverlaps(clipToWindow(times, window)))).toBe(brute.twoOrMore);
+        expect(longestInterval(gaps) ? totalLength([longestInterval(gaps)!]) : 0).toBe(brute.longestNone);
       }),
       { numRuns: 500 },
     );
@@ -130,7 +157,7 @@ describe("overlaps and gaps", () => {
   test("overlaps are ordered, do not touch, and name their instances", () => {
     fc.assert(
       fc.property(someTimes, (times) => {
-        const found = overlapsOf(times);
+        const found = findOverlaps(times);
         found.slice(1).forEach(({ from }, index) => expect(from).toBeGreaterThan(found[index].to));
         for (const { from, to, instances } of found) {
           const there = new Set(
@@ -147,13 +174,13 @@ describe("overlaps and gaps", () => {
 
   test("adjacent stretches have no overlap and no gap", () => {
     const times = [held("a", 0, 500), held("b", 500, 1_000)];
-    expect(overlapsOf(times)).toEqual([]);
-    expect(gapsOf(times, { from: 0, to: 1_000 })).toEqual([]);
+    expect(findOverlaps(times)).toEqual([]);
+    expect(findGaps(times, { from: 0, to: 1_000 })).toEqual([]);
   });
 
   test("an instance does not overlap itself, and a three-way overlap counts once", () => {
-    expect(overlapsOf([held("a", 0, 500), held("a", 100, 600)])).toEqual([]);
-    expect(overlapsOf([held("a", 0, 500), held("b", 100, 400), held("c", 200, 600)])).toEqual([
+    expect(findOverlaps([held("a", 0, 500), held("a", 100, 600)])).toEqual([]);
+    expect(findOverlaps([held("a", 0, 500), held("b", 100, 400), held("c", 200, 600)])).toEqual([
       { from: 100, to: 500, instances: ["a", "b", "c"] },
     ]);
   });
@@ -161,19 +188,19 @@ describe("overlaps and gaps", () => {
 
 describe("measures of a run", () => {
   test("two workers with interleaved ticks on an overloaded machine count as a possible overlap, not a certain one", () => {
-    const stretches = stretchesOf(
+    const stretches = groupTicksIntoIntervals(
       "lease",
       "server-1",
       [0, 700, 1_400, 2_100].flatMap((at) => [...ticking("a", at, at), ...ticking("b", at + 350, at + 350)]),
     );
-    expect(measuresOf("lease", run(stretches))).toMatchObject({ overlapMs: 0, overlapAtMostMs: 1_851 });
+    expect(measurePolicy("lease", run(stretches))).toMatchObject({ overlapMs: 0, overlapAtMostMs: 1_851 });
     // A worker that a case froze does not count as running meanwhile.
     const frozen = [ran("a", 0, 1_000), ran("a", 41_000, 41_000 + TICK_MS), ran("b", 33_000, 40_000)];
-    expect(measuresOf("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
+    expect(measurePolicy("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
   });
 
   test("a take-over after a kill: no overlap, the gap, one start", () => {
-    const measured = measuresOf(
+    const measured = measurePolicy(
       "lease",
       run([ran("a", -3_000, 2_000), ran("b", 6_500, 12_000)], {
         events: [{ at: 2_050, kind: "fault", what: "killed" }],
@@ -192,7 +219,7 @@ describe("measures of a run", () => {
 
   test("an overlap counts only within the run, and its upper bound is one tick longer", () => {
     const stretches = [ran("a", 0, 4_000), ran("b", 3_000, 12_000, "lease", "server-2")];
-    expect(measuresOf("lease", run(stretches))).toMatchObject({
+    expect(measurePolicy("lease", run(stretches))).toMatchObject({
       overlapMs: 1_000,
       overlapAtMostMs: 1_000 + TICK_MS,
       longestGapMs: 0,
@@ -200,20 +227,20 @@ describe("measures of a run", () => {
       undisturbed: false,
       downForMs: 0,
     });
-    expect(measuresOf("lease", run(stretches, { from: 3_500 }))).toMatchObject({ overlapMs: 500 });
-    expect(overlapsIn("lease", run(stretches))).toEqual([{ from: 3_000, to: 4_000, instances: ["a", "b"] }]);
+    expect(measurePolicy("lease", run(stretches, { from: 3_500 }))).toMatchObject({ overlapMs: 500 });
+    expect(findWorkerOverlaps("lease", run(stretches))).toEqual([{ from: 3_000, to: 4_000, instances: ["a", "b"] }]);
   });
 
   test("a single tick of a second worker during the first one's stretch counts", () => {
     const stretches = [
-      ...stretchesOf("lease", "server-1", ticking("a", 0, 10_000)),
-      ...stretchesOf("lease", "server-2", ticking("b", 5_050, 5_050)),
+      ...groupTicksIntoIntervals("lease", "server-1", ticking("a", 0, 10_000)),
+      ...groupTicksIntoIntervals("lease", "server-2", ticking("b", 5_050, 5_050)),
     ];
-    expect(measuresOf("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
+    expect(measurePolicy("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
   });
 
   test("a handover within less than a tick is a possible overlap, not a certain one", () => {
-    expect(measuresOf("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
+    expect(measurePolicy("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
       overlapMs: 0,
       overlapAtMostMs: 60,
       longestGapMs: 40,
@@ -221,28 +248,31 @@ describe("measures of a run", () => {
   });
 
   test("a frozen worker does not run: another one may, and its pause is a gap", () => {
-    const frozen = stretchesOf("lease", "server-1", [...ticking("a", 0, 3_000), ...ticking("a", 8_000, 10_000)]);
-    expect(measuresOf("lease", run(frozen))).toMatchObject({ longestGapMs: 5_000, starts: 0, undisturbed: false });
-    expect(measuresOf("lease", run([...frozen, ran("b", 4_000, 7_000)]))).toMatchObject({
+    const frozen = groupTicksIntoIntervals("lease", "server-1", [
+      ...ticking("a", 0, 3_000),
+      ...ticking("a", 8_000, 10_000),
+    ]);
+    expect(measurePolicy("lease", run(frozen))).toMatchObject({ longestGapMs: 5_000, starts: 0, undisturbed: false });
+    expect(measurePolicy("lease", run([...frozen, ran("b", 4_000, 7_000)]))).toMatchObject({
       overlapMs: 0,
       longestGapMs: 1_000,
       starts: 1,
     });
-    expect(measuresOf("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
+    expect(measurePolicy("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
   });
 
   test("a worker delayed by load is undisturbed; one that stalls longer, or is replaced immediately, is disturbed", () => {
-    const paused = (ms: number): Stretch[] => [ran("a", 0, 4_000), ran("a", 4_000 + ms, 10_000)];
-    expect(measuresOf("lease", run(paused(603)))).toMatchObject({ undisturbed: true, longestGapMs: 603, starts: 0 });
-    expect(measuresOf("lease", run(paused(STALLED_FOR_MS + 1)))).toMatchObject({ undisturbed: false });
-    expect(measuresOf("lease", run([ran("a", 0, 4_000), ran("b", 4_100, 10_000)]))).toMatchObject({
+    const paused = (ms: number): RunningInterval[] => [ran("a", 0, 4_000), ran("a", 4_000 + ms, 10_000)];
+    expect(measurePolicy("lease", run(paused(603)))).toMatchObject({ undisturbed: true, longestGapMs: 603, starts: 0 });
+    expect(measurePolicy("lease", run(paused(MAX_STALL_MS + 1)))).toMatchObject({ undisturbed: false });
+    expect(measurePolicy("lease", run([ran("a", 0, 4_000), ran("b", 4_100, 10_000)]))).toMatchObject({
       undisturbed: false,
       starts: 1,
     });
   });
 
   test("one worker from end to end is undisturbed, though the run begins and ends between its ticks", () => {
-    const measured = measuresOf("lease", run(stretchesOf("lease", "server-1", ticking("a", 60, 9_960))));
+    const measured = measurePolicy("lease", run(groupTicksIntoIntervals("lease", "server-1", ticking("a", 60, 9_960))));
     expect(measured).toEqual({
       overlapMs: 0,
       overlapAtMostMs: 0,
@@ -252,23 +282,27 @@ describe("measures of a run", () => {
       undisturbed: true,
       downForMs: 0,
     });
-    expect(pausesOf("lease", run([ran("a", 501, 10_000)]))).toEqual([{ from: 0, to: 501 }]);
+    expect(findWorkerGaps("lease", run([ran("a", 501, 10_000)]))).toEqual([{ from: 0, to: 501 }]);
   });
 
   test("a worker that is missing at the end has unbounded downtime", () => {
     expect(
-      measuresOf("lease", run([ran("a", 0, 5_000)], { events: [{ at: 4_900, kind: "fault", what: "killed" }] })),
+      measurePolicy("lease", run([ran("a", 0, 5_000)], { events: [{ at: 4_900, kind: "fault", what: "killed" }] })),
     ).toMatchObject({ longestGapMs: 5_000, downForMs: null });
-    expect(measuresOf("lease", run([]))).toMatchObject({ longestGapMs: 10_000, downForMs: null, undisturbed: false });
+    expect(measurePolicy("lease", run([]))).toMatchObject({
+      longestGapMs: 10_000,
+      downForMs: null,
+      undisturbed: false,
+    });
   });
 
   test("a stall at the end is a gap; only a longer pause means that no worker runs", () => {
-    expect(measuresOf("lease", run([ran("a", 0, 9_000)]))).toMatchObject({ longestGapMs: 1_000, downForMs: 10_000 });
-    expect(measuresOf("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
+    expect(measurePolicy("lease", run([ran("a", 0, 9_000)]))).toMatchObject({ longestGapMs: 1_000, downForMs: 10_000 });
+    expect(measurePolicy("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
   });
 
   test("downtime lasts until a worker keeps running; a short-lived one does not end it", () => {
-    const measured = measuresOf(
+    const measured = measurePolicy(
       "lease",
       run([ran("a", 0, 2_000), ran("b", 3_000, 4_000), ran("c", 7_000, 10_000)], {
         events: [{ at: 1_900, kind: "fault", what: "killed" }],
@@ -279,7 +313,7 @@ describe("measures of a run", () => {
 
   test("a gap before the fault counts as a gap, but is not attributed to the fault", () => {
     expect(
-      measuresOf(
+      measurePolicy(
         "lease",
         run([ran("a", 0, 1_000), ran("b", 2_000, 10_000)], { events: [{ at: 5_000, kind: "fault", what: "killed" }] }),
       ),
@@ -288,25 +322,26 @@ describe("measures of a run", () => {
 
   test("the policies are measured independently", () => {
     const both = run([ran("a", 0, 10_000), ran("b", 0, 10_000, "plain"), ran("c", 2_000, 3_000, "plain")]);
-    expect(measuresOf("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
-    expect(measuresOf("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
+    expect(measurePolicy("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
+    expect(measurePolicy("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
   });
 
   test("connections overlap only while both are active, so one that was cut off and never closed does not", () => {
     const cut = { policy: "lease", instance: "a", from: 0, heardAt: 3_000, closedAt: null } as const;
     const next = { policy: "lease", instance: "b", from: 4_000, heardAt: 10_000, closedAt: null } as const;
-    expect(measuresOf("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
-    expect(measuresOf("lease", run([], { connections: [cut, { ...next, from: 2_500 }] })).connectionOverlapMs).toBe(
+    expect(measurePolicy("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
+    expect(measurePolicy("lease", run([], { connections: [cut, { ...next, from: 2_500 }] })).connectionOverlapMs).toBe(
       500,
     );
     expect(
-      measuresOf("lease", run([], { connections: [cut, { ...next, instance: "a", from: 2_500 }] })).connectionOverlapMs,
+      measurePolicy("lease", run([], { connections: [cut, { ...next, instance: "a", from: 2_500 }] }))
+        .connectionOverlapMs,
     ).toBe(0);
   });
 
   test("the baseline period ends at the first fault or action, not at an observation", () => {
     expect(
-      disturbedAt(
+      firstDisruptionTime(
         run([], {
           events: [
             { at: 10, kind: "seen", what: "calm" },
@@ -317,6 +352,6 @@ describe("measures of a run", () => {
         }),
       ),
     ).toBe(200);
-    expect(disturbedAt(run([], { from: 5 }))).toBe(5);
+    expect(firstDisruptionTime(run([], { from: 5 }))).toBe(5);
   });
 });

@@ -3,10 +3,10 @@ import { Duration } from "../../contracts/units";
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
-import { arrange, type Stage } from "../../scripts/drill/arrange";
-import { hasMovableClock, plainJob } from "../../scripts/drill/job-variants";
+import { setUpCase, type CaseSetupContext } from "../../scripts/drill/case-setup";
+import { hasMovableClock, plainWorkerJob } from "../../scripts/drill/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
-import type { Running } from "../../scripts/drill/scene";
+import type { RunningWorker } from "../../scripts/drill/drill-lab";
 import type { NomadAllocation } from "../../scripts/systems/nomad/client";
 import { environment, unpinned } from "../jobs/worked-example";
 
@@ -14,7 +14,7 @@ const env = loadEnvironment("lab");
 const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;
 
 /** Time passes only during a wait; each request takes effect at once. */
-class StageDouble implements Stage {
+class StageDouble implements CaseSetupContext {
   readonly done: string[] = [];
   readonly nodes = ["server-1", "server-2"];
   readonly dataNode = "server-1";
@@ -24,15 +24,15 @@ class StageDouble implements Stage {
   leader = "server-1";
   leased = worker;
   plain: RegisteredJob | undefined;
-  workers: Running[] = [{ policy: "lease", instance: "a", node: "server-1" }];
+  workers: RunningWorker[] = [{ policy: "lease", instance: "a", node: "server-1" }];
   restarts = 0;
   private count = 0;
 
   readonly say = () => undefined;
   readonly wait = async (time: Duration) => void this.waited.push(time);
   readonly problems = async (): Promise<readonly string[]> => [];
-  readonly running = (policy: Running["policy"]) => this.workers.filter((it) => it.policy === policy);
-  move(policy: Running["policy"], node: string): void {
+  readonly running = (policy: RunningWorker["policy"]) => this.workers.filter((it) => it.policy === policy);
+  move(policy: RunningWorker["policy"], node: string): void {
     this.workers = [
       ...this.workers.filter((it) => it.policy !== policy),
       { policy, instance: `i-${(this.count += 1)}`, node },
@@ -42,7 +42,7 @@ class StageDouble implements Stage {
     leased: async () => this.leased,
     placePlain: async (node: string) => {
       this.done.push(`place ${node}`);
-      this.plain = plainJob(worker, env, node);
+      this.plain = plainWorkerJob(worker, env, node);
       this.restarts = 0;
       this.move("plain", node);
     },
@@ -81,8 +81,8 @@ class StageDouble implements Stage {
 
 test("the plain worker is placed beside the other one, once", async () => {
   const stage = new StageDouble();
-  await arrange({}, stage);
-  await arrange({}, stage);
+  await setUpCase({}, stage);
+  await setUpCase({}, stage);
   expect(stage.done).toEqual(["place server-1"]);
 });
 
@@ -92,20 +92,20 @@ test.each<[string, (stage: StageDouble) => void]>([
   ["there are two of it", (stage) => stage.workers.push({ policy: "plain", instance: "z", node: "server-1" })],
 ])("the plain worker is recreated when %s", async (_why, change) => {
   const stage = new StageDouble();
-  await arrange({}, stage);
+  await setUpCase({}, stage);
   stage.done.length = 0;
   change(stage);
-  await arrange({}, stage);
+  await setUpCase({}, stage);
   expect(stage.done).toEqual([`place ${stage.running("lease")[0].node}`]);
 });
 
 test("the leadership moves only when it must, and the worker does not", async () => {
   const stage = new StageDouble();
-  await arrange({ leader: "worker-node" }, stage);
-  await arrange({ leader: "other" }, stage);
-  await arrange({ leader: "other" }, stage);
-  await arrange({ leader: "witness" }, stage);
-  await arrange({ leader: "worker-node" }, stage);
+  await setUpCase({ leader: "worker-node" }, stage);
+  await setUpCase({ leader: "other" }, stage);
+  await setUpCase({ leader: "other" }, stage);
+  await setUpCase({ leader: "witness" }, stage);
+  await setUpCase({ leader: "worker-node" }, stage);
   expect(stage.done).toEqual(["place server-1", "lead r-witness", "lead r-server-1"]);
   // Each new leader receives every node's heartbeat before a fault is injected.
   expect(stage.waited.filter((time) => time.seconds === 11)).toHaveLength(2);
@@ -114,16 +114,16 @@ test("the leadership moves only when it must, and the worker does not", async ()
 
 test("the worker is moved off the data node, which is eligible again afterwards", async () => {
   const stage = new StageDouble();
-  await arrange({ awayFromData: true }, stage);
-  await arrange({ awayFromData: true }, stage);
+  await setUpCase({ awayFromData: true }, stage);
+  await setUpCase({ awayFromData: true }, stage);
   expect(stage.done).toEqual(["close server-1", "stop a", "open server-1", "place server-2"]);
 });
 
 test("an adjustable clock is deployed to both workers; the next case gets the original plain worker", async () => {
   const stage = new StageDouble();
-  await arrange({ movableClock: true }, stage);
+  await setUpCase({ movableClock: true }, stage);
   expect([hasMovableClock(stage.leased), hasMovableClock(stage.plain!)]).toEqual([true, true]);
-  await arrange({}, stage);
+  await setUpCase({}, stage);
   expect(hasMovableClock(stage.plain!)).toBe(false);
 });
 
@@ -137,10 +137,10 @@ test("an unhealthy lab, or a worker that does not move, fails with the reason", 
   try {
     const stage = new StageDouble();
     Object.assign(stage, { problems: async () => ["gvfx-api: 1 of 2 healthy"] });
-    await expect(arrange({}, stage)).rejects.toThrow(/gvfx-api: 1 of 2 healthy.* 3m/);
+    await expect(setUpCase({}, stage)).rejects.toThrow(/gvfx-api: 1 of 2 healthy.* 3m/);
     const stuck = new StageDouble();
     Object.assign(stuck.operator, { transferLeadership: async () => undefined });
-    await expect(arrange({ leader: "witness" }, stuck)).rejects.toThrow(/^witness .* leader/);
+    await expect(setUpCase({ leader: "witness" }, stuck)).rejects.toThrow(/^witness .* leader/);
   } finally {
     jest.restoreAllMocks();
   }

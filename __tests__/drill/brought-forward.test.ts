@@ -1,6 +1,6 @@
 /** Which runs of a drill stay valid when it resumes with other settings. */
-import { broughtForward, mayLoseLeader, withoutRunsOf } from "../../scripts/drill/brought-forward";
-import { CASES, casesNamed } from "../../scripts/drill/cases";
+import { carryOverValidRuns, mayLoseLeader, withoutRunsOf } from "../../scripts/drill/resume";
+import { CASES, findCasesById } from "../../scripts/drill/cases";
 import { drillRecord } from "../../scripts/drill/report/json";
 import { drillSummary } from "../../scripts/drill/report/markdown";
 import { drillPage } from "../../scripts/drill/report/page";
@@ -28,11 +28,11 @@ const under = (values: Record<string, string>, commit = "bbbb") => ({
 const order = ({ runs }: DrillReport) => runs.map(({ caseId, repetition }) => `${caseId} ${repetition}`);
 
 test("with the same commit and values it is the same drill", () => {
-  expect(broughtForward(begun, under({}, "aaaa"))).toBe(begun);
+  expect(carryOverValidRuns(begun, under({}, "aaaa"))).toBe(begun);
 });
 
 test("a new commit alone invalidates no run, and is reported", () => {
-  const report = broughtForward(begun, under({}));
+  const report = carryOverValidRuns(begun, under({}));
   expect(order(report)).toEqual(order(begun));
   expect([report.commit, report.earlier]).toEqual([
     "bbbb",
@@ -51,7 +51,7 @@ test("a new commit alone invalidates no run, and is reported", () => {
 });
 
 test("runs that depend on a changed value are removed for repetition; the others record their original values", () => {
-  const report = broughtForward(begun, under({ "nomad.failoverHeartbeatTtl": "31s" }));
+  const report = carryOverValidRuns(begun, under({ "nomad.failoverHeartbeatTtl": "31s" }));
   expect(order(report)).toEqual(["node-killed 1", "redeploy 1", "node-killed 2"]);
   expect(report.settings.values["nomad.failoverHeartbeatTtl"]).toBe("31s");
   expect(report.earlier).toEqual([
@@ -71,8 +71,8 @@ test("runs that depend on a changed value are removed for repetition; the others
 });
 
 test("after two resumes each run keeps its original commit and values, unless it is repeated", () => {
-  const once = broughtForward(begun, under({}));
-  const twice = broughtForward(
+  const once = carryOverValidRuns(begun, under({}));
+  const twice = carryOverValidRuns(
     { ...once, runs: [...once.runs, run("redeploy", 2)] },
     under({ "nomad.failoverHeartbeatTtl": "31s" }, "cccc"),
   );
@@ -95,7 +95,7 @@ test("after two resumes each run keeps its original commit and values, unless it
 
 test("a value that affects every case prevents resuming, and each is listed with its old and new setting", () => {
   expect(() =>
-    broughtForward(
+    carryOverValidRuns(
       begun,
       under({ "lease.ttl": "12s", "nomad.heartbeatGrace": "6s", "nomad.failoverHeartbeatTtl": "31s" }),
     ),
@@ -113,14 +113,14 @@ test("identifies the cases that may lose Nomad's leader", () => {
     "agent-killed",
   ]);
   expect(
-    casesNamed(["node-killed", "partition-300", "nomad-cut", "container-paused", "consul-down"]).some(mayLoseLeader),
+    findCasesById(["node-killed", "partition-300", "nomad-cut", "container-paused", "consul-down"]).some(mayLoseLeader),
   ).toBe(false);
 });
 
 test("a case's runs are repeated on request, whatever their earlier result", () => {
   expect(withoutRunsOf(begun, [])).toBe(begun);
-  const once = broughtForward(begun, under({}));
-  const without = withoutRunsOf(once, casesNamed(["node-killed"]));
+  const once = carryOverValidRuns(begun, under({}));
+  const without = withoutRunsOf(once, findCasesById(["node-killed"]));
   expect(order(without)).toEqual(["node-killed-leader 1", "redeploy 1"]);
   expect(without.earlier).toEqual([
     {

@@ -1,6 +1,6 @@
 /** Checks the table of cases against the drill's requirements. */
-import type { Step } from "../../scripts/drill/case";
-import { CASES, casesNamed } from "../../scripts/drill/cases";
+import type { CaseStep } from "../../scripts/drill/case";
+import { CASES, findCasesById } from "../../scripts/drill/cases";
 
 const of = (id: string) => CASES.find((it) => it.id === id)!;
 
@@ -98,12 +98,12 @@ test("the end-to-end tests use a subset", () =>
   ]));
 
 test("selected cases keep the table's order; an unknown name lists the valid ones", () => {
-  expect(casesNamed(["drain", "node-killed"]).map(({ id }) => id)).toEqual(["node-killed", "drain"]);
-  expect(() => casesNamed(["none", "drain"])).toThrow(/ none, .*: node-killed, .*clock/);
+  expect(findCasesById(["drain", "node-killed"]).map(({ id }) => id)).toEqual(["node-killed", "drain"]);
+  expect(() => findCasesById(["none", "drain"])).toThrow(/ none, .*: node-killed, .*clock/);
 });
 
 test("a case that limits the gap, and stops every task of the worker's node, spares the data node", () => {
-  const stopsAllTasks = (step: Step) =>
+  const stopsAllTasks = (step: CaseStep) =>
     "act" in step
       ? step.act === "drain"
       : "fault" in step &&

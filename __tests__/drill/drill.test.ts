@@ -3,20 +3,20 @@ import { mkdtempSync, rmSync, writeFileSync, existsSync, readFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../environments/load";
-import { CASES, casesNamed } from "../../scripts/drill/cases";
+import { CASES, findCasesById } from "../../scripts/drill/cases";
 import { drillCommand } from "../../scripts/drill/command";
 import { runDrill } from "../../scripts/drill/drill";
 import { drillProgress } from "../../scripts/drill/progress";
-import { passed, type DrillReport } from "../../scripts/drill/result";
+import { hasRunPassed, type DrillReport } from "../../scripts/drill/result";
 import { ResultFolder } from "../../scripts/drill/result-folder";
-import { drillSingleton } from "../../scripts/drill/singleton";
+import { runSingletonDrill } from "../../scripts/drill/singleton";
 import { parsed } from "../command/parsed";
 import { problem } from "../command/problem";
 import { expectTranscript } from "../command/transcript";
 import { SceneDouble } from "./scene-double";
 
 const env = loadEnvironment("lab");
-const cases = casesNamed(["node-killed", "redeploy"]);
+const cases = findCasesById(["node-killed", "redeploy"]);
 const empty: DrillReport = {
   createdAt: "2026-01-01T00:00:00.000Z",
   commit: "c",
@@ -74,7 +74,7 @@ test("an inconclusive run is reported, does not end the drill, and is repeated",
   expect(lines.join("\n")).toContain("FAILED 1/4 node-killed");
   lab.failsIn = undefined;
   const second = await drill(lab, first).done;
-  expect([second.runs.length, second.runs.every(passed)]).toEqual([4, true]);
+  expect([second.runs.length, second.runs.every(hasRunPassed)]).toEqual([4, true]);
   // Aborted runs stay on record, and accumulate.
   expect(second.brokeOff!.map(({ caseId, repetition, error }) => `${caseId} ${repetition}: ${error}`)).toEqual(
     ["node-killed 1", "redeploy 1", "node-killed 2", "redeploy 2"].map((run) => `${run}: no token`),
@@ -121,7 +121,7 @@ describe("results", () => {
   test("are saved atomically; the newest drill is the one that resumes", () => {
     expect(() => ResultFolder.newest(parent)).toThrow(problem("no-drill", { folder: parent }));
     const [first, second] = ["2026-01-01T10:00:00.000Z", "2026-01-02T09:00:00.000Z"].map((at) =>
-      ResultFolder.begin(at, parent),
+      ResultFolder.create(at, parent),
     );
     second.write({ ...empty, commit: "two" });
     first.write(empty);
@@ -138,19 +138,19 @@ describe("results", () => {
     const open = async () => ({ scene: lab, close: async () => void (closed += 1), engineVersion: "28" });
     const progress = drillProgress({ terminal: false, write: () => undefined });
     const options = { cases, repetitions: 1, progress, signal: new AbortController().signal, open, parent };
-    const begun = await drillSingleton(env, env.lab!, options);
+    const begun = await runSingletonDrill(env, env.lab!, options);
     expect([begun.report.runs.length, begun.report.notRun.length, closed]).toEqual([1, 1, 1]);
     expect(begun.report.settings.values).toMatchObject({ "lease.ttl": "10s", "nomad.minHeartbeatTtl": "5s" });
-    const whole = await drillSingleton(env, env.lab!, { ...options, cases: CASES, goOn: "its" });
+    const whole = await runSingletonDrill(env, env.lab!, { ...options, cases: CASES, resume: "its" });
     expect([whole.folder, order(whole.report), closed]).toEqual([begun.folder, ["node-killed 1", "redeploy 1"], 2]);
     expect(readFileSync(join(whole.folder, "report.html"), "utf8")).toContain("worker&#39;s node killed");
     expect(existsSync(join(whole.folder, "report.json"))).toBe(true);
     // Adds repetitions of one case to the existing results.
-    const more = await drillSingleton(env, env.lab!, {
+    const more = await runSingletonDrill(env, env.lab!, {
       ...options,
-      cases: casesNamed(["redeploy"]),
+      cases: findCasesById(["redeploy"]),
       repetitions: 3,
-      goOn: "these",
+      resume: "these",
     });
     expect([more.folder, order(more.report), more.report.settings.repetitions]).toEqual([
       begun.folder,
@@ -163,7 +163,7 @@ describe("results", () => {
     const progress = drillProgress({ terminal: false, write: () => undefined });
     const open = async () => Promise.reject(new Error("the lab is not up"));
     await expect(
-      drillSingleton(env, env.lab!, {
+      runSingletonDrill(env, env.lab!, {
         cases,
         repetitions: 1,
         progress,
@@ -179,8 +179,8 @@ describe("results", () => {
 describe("the command", () => {
   const finished =
     (runs: DrillReport["runs"], more: Partial<DrillReport> = {}) =>
-    async (..._args: Parameters<typeof drillSingleton>) => ({ report: { ...empty, runs, ...more }, folder: "f" });
-  async function call(args: string[], done: typeof drillSingleton, name = "singleton") {
+    async (..._args: Parameters<typeof runSingletonDrill>) => ({ report: { ...empty, runs, ...more }, folder: "f" });
+  async function call(args: string[], done: typeof runSingletonDrill, name = "singleton") {
     const [written, complained]: string[][] = [[], []];
     const before = process.exitCode;
     const command = drillCommand({
@@ -214,14 +214,16 @@ describe("the command", () => {
     const open = async () => ({ scene: scene(), close: async () => undefined, engineVersion: "28" });
     try {
       const given = ["--cases", "node-killed,redeploy", "--repeat", "1"];
-      const ran = await call(given, (inEnv, lab, options) => drillSingleton(inEnv, lab, { ...options, open, parent }));
+      const ran = await call(given, (inEnv, lab, options) =>
+        runSingletonDrill(inEnv, lab, { ...options, open, parent }),
+      );
       const { path } = ResultFolder.newest(parent);
       const steady: [string | RegExp, string][] = [
         [path, ".gvfx/lab/drill/‹time›"],
         [/\[ +\d+ s\]|\(\d+ s\)/g, "‹time›"],
       ];
       expectTranscript("drill singleton", given, ran, steady);
-      expectTranscript("drill report", [path], await call([path], drillSingleton, "report"), steady);
+      expectTranscript("drill report", [path], await call([path], runSingletonDrill, "report"), steady);
     } finally {
       rmSync(parent, { recursive: true });
     }
@@ -229,7 +231,7 @@ describe("the command", () => {
 
   test("cases can be selected, and omitted long ones are listed", async () => {
     const asked: string[][] = [];
-    const note = async (...[, , options]: Parameters<typeof drillSingleton>) => {
+    const note = async (...[, , options]: Parameters<typeof runSingletonDrill>) => {
       asked.push(
         options.cases.map(({ id }) => id),
         (options.leftOut ?? []).map(({ id }) => id),

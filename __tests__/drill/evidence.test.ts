@@ -1,15 +1,15 @@
 /** Parsing a drill's evidence: ticks, connections, orders, ingestion runs, logs and clocks. */
-import { connectionsOf, countOrders, workerOrders } from "../../scripts/drill/exchange";
+import { workerConnections, countOrders, leasedWorkerOrderTimes } from "../../scripts/drill/exchange";
 import { DrillClock } from "../../scripts/drill/clock";
-import { countRuns } from "../../scripts/drill/database";
-import { firstProcess } from "../../scripts/drill/lab-faults";
-import { phasesOf } from "../../scripts/drill/phases";
-import type { Stretch } from "../../scripts/drill/result";
+import { countDuplicateRuns } from "../../scripts/drill/database";
+import { findMainProcessId } from "../../scripts/drill/lab-faults";
+import { parseLeasePhases } from "../../scripts/drill/phases";
+import type { RunningInterval } from "../../scripts/drill/result";
 import { policyOfFile, TickRecord } from "../../scripts/drill/tick-record";
-import { tickFile } from "../../lab/doubles/backend/jobs/tick-log";
+import { tickFileName } from "../../lab/doubles/backend/jobs/tick-log";
 
 describe("ticks", () => {
-  const path = (job: string, instance: string) => `/var/lib/nomad/alloc/a-1/alloc/data/${tickFile(job, instance)}`;
+  const path = (job: string, instance: string) => `/var/lib/nomad/alloc/a-1/alloc/data/${tickFileName(job, instance)}`;
   const lines = (instance: string, from: number, to: number) =>
     Array.from(
       { length: (to - from) / 100 + 1 },
@@ -25,11 +25,11 @@ describe("ticks", () => {
 
   test("lists both policies' stretches by node and in order, and the running workers", () => {
     const record = new TickRecord();
-    record.take("server-1", path("gvfx-worker", "a/1/x"), lines("a/1/x", 1_000, 5_000));
-    record.take("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 35_000, 36_000));
-    record.take("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 36_100, 40_000));
-    record.take("server-1", path("gvfx-worker-plain", "c/1/x"), lines("c/1/x", 1_000, 40_000));
-    record.take("server-1", path("gvfx-api", "d/1/x"), lines("d/1/x", 1_000, 40_000));
+    record.append("server-1", path("gvfx-worker", "a/1/x"), lines("a/1/x", 1_000, 5_000));
+    record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 35_000, 36_000));
+    record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 36_100, 40_000));
+    record.append("server-1", path("gvfx-worker-plain", "c/1/x"), lines("c/1/x", 1_000, 40_000));
+    record.append("server-1", path("gvfx-api", "d/1/x"), lines("d/1/x", 1_000, 40_000));
     expect(
       record.stretches(0, 50_000).map(({ policy, instance, node, from, to }) => [policy, instance, node, from, to]),
     ).toEqual([
@@ -41,11 +41,11 @@ describe("ticks", () => {
     expect(record.running("lease", 40_900)).toEqual([{ policy: "lease", instance: "b/1/x", node: "server-2" }]);
     expect(record.running("lease", 41_001)).toEqual([]);
     // The offset comes from the newest tick in all files.
-    expect([record.wallAhead("lease"), new TickRecord().wallAhead("lease")]).toEqual([
+    expect([record.wallClockOffset("lease"), new TickRecord().wallClockOffset("lease")]).toEqual([
       1_700_000_000_000 + 39 - 40_000,
       undefined,
     ]);
-    record.forgetBefore(6_000);
+    record.discardBefore(6_000);
     expect(record.stretches(0, 50_000).map(({ instance, from }) => [instance, from])).toEqual([
       ["c/1/x", 6_000],
       ["b/1/x", 35_000],
@@ -59,17 +59,17 @@ describe("malformed lines", () => {
 
   test("one partial line per file is skipped; another is reported once, with the file and its content", () => {
     const record = new TickRecord();
-    record.take("server-1", file, `00.000 1700000000000 host/7/ab\n${tick}`);
-    record.take("server-2", file, `half a\n${tick}`);
+    record.append("server-1", file, `00.000 1700000000000 host/7/ab\n${tick}`);
+    record.append("server-2", file, `half a\n${tick}`);
     record.checkReadable();
-    record.take("server-2", file, `${tick}\u0000\u0000 nonsense\n`);
+    record.append("server-2", file, `${tick}\u0000\u0000 nonsense\n`);
     // The file's ticks are discarded, but its malformed lines must still be reported.
-    record.forgetBefore(50_000);
+    record.discardBefore(50_000);
     expect(() => record.checkReadable()).toThrow(
       /: 2 in server-2:.*ticks\.gvfx-worker\.host_7_ab\.log, .*".* nonsense"/,
     );
     record.checkReadable();
-    record.take("server-2", file, "more\n");
+    record.append("server-2", file, "more\n");
     expect(() => record.checkReadable()).toThrow(/3 in server-2/);
   });
 });
@@ -78,7 +78,7 @@ describe("the exchange", () => {
   test("ignores other clients' connections", () => {
     const at = { openedAt: 1, heardAt: 2, closedAt: null };
     expect(
-      connectionsOf([
+      workerConnections([
         { instance: "a", job: "gvfx-worker", ...at },
         { instance: "b", job: "gvfx-worker-plain", ...at },
         { instance: "l", job: "", ...at },
@@ -90,7 +90,7 @@ describe("the exchange", () => {
     ]);
   });
 
-  const stretch = (policy: Stretch["policy"], instance: string, from: number, to: number): Stretch => ({
+  const stretch = (policy: RunningInterval["policy"], instance: string, from: number, to: number): RunningInterval => ({
     policy,
     instance,
     node: "n",
@@ -140,7 +140,7 @@ describe("the exchange", () => {
       order("worker-gvfx-worker-plain-40", 40_000, "p1"),
     ];
     expect(countOrders({ orders, duplicates: [] }, stretches, window, 0).ordersInOverlap).toBe(1);
-    expect(workerOrders({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
+    expect(leasedWorkerOrderTimes({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
   });
 });
 
@@ -162,8 +162,8 @@ test("counts overlapping ingestion runs only for this case's workers", () => {
     run("earlier", 3_605, 3_612),
     run("a", 12, 14, "manual"),
   ];
-  expect(countRuns(runs, new Set(["a", "b"]))).toBe(1);
-  expect(countRuns(runs, new Set(["a"]))).toBe(0);
+  expect(countDuplicateRuns(runs, new Set(["a", "b"]))).toBe(1);
+  expect(countDuplicateRuns(runs, new Set(["a"]))).toBe(0);
 });
 
 describe("logs of the wrapper", () => {
@@ -178,7 +178,7 @@ describe("logs of the wrapper", () => {
   const onClock = (wall: number) => wall - Date.UTC(2026, 0, 1);
 
   test("phases are timed on the workers' clock; the worker's own lines and a partial line are skipped", () => {
-    expect(phasesOf(wrapper, onClock)).toEqual([
+    expect(parseLeasePhases(wrapper, onClock)).toEqual([
       { at: 1_000, node: "server-1", allocation: "aaaaaaaa", phase: "standby", reason: "starting" },
       { at: 2_000, node: "server-1", allocation: "aaaaaaaa", phase: "acquiring", reason: null },
       { at: 9_000, node: "server-1", allocation: "aaaaaaaa", phase: "draining", reason: "no renewal for 8000 ms" },
@@ -186,7 +186,7 @@ describe("logs of the wrapper", () => {
   });
 
   test("the tail of a log yields no initial phase", () =>
-    expect(phasesOf({ ...wrapper, whole: false }, onClock)[0].phase).toBe("acquiring"));
+    expect(parseLeasePhases({ ...wrapper, whole: false }, onClock)[0].phase).toBe("acquiring"));
 });
 
 describe("the process that is killed", () => {
@@ -194,9 +194,11 @@ describe("the process that is killed", () => {
   const WRAPPER = "  120 bun /local/worker-lease.mjs /local/lease.json -- bun run src/jobs/worker.ts";
   const WORKER = "  140 bun run src/jobs/worker.ts";
   test("is the wrapper where there is one, never the init, and the worker of the plain policy", () => {
-    expect(firstProcess(["PID COMMAND", INIT, WRAPPER, WORKER])).toBe("120");
-    expect(firstProcess(["PID COMMAND", "  100 /sbin/docker-init -- bun run src/jobs/worker.ts", WORKER])).toBe("140");
-    expect(firstProcess(["PID COMMAND", INIT])).toBeUndefined();
+    expect(findMainProcessId(["PID COMMAND", INIT, WRAPPER, WORKER])).toBe("120");
+    expect(findMainProcessId(["PID COMMAND", "  100 /sbin/docker-init -- bun run src/jobs/worker.ts", WORKER])).toBe(
+      "140",
+    );
+    expect(findMainProcessId(["PID COMMAND", INIT])).toBeUndefined();
   });
 });
 
@@ -204,12 +206,12 @@ describe("the clock", () => {
   test("is shared with the workers on the same kernel, and otherwise estimated from the best sample", () => {
     let here = 5_000;
     const clock = new DrillClock(() => here);
-    clock.sameKernel(false);
+    clock.setSameKernel(false);
     clock.sample(905_000 - 40);
     clock.sample(905_000 - 3);
     clock.sample(905_000 - 25);
     expect(clock.now()).toBe(904_997);
-    clock.sameKernel(true);
+    clock.setSameKernel(true);
     here = 6_000;
     expect(clock.now()).toBe(6_000);
   });
@@ -219,9 +221,9 @@ describe("the clock", () => {
       () => 5_000,
       () => 1_700_000_000_000,
     );
-    clock.sameKernel(true);
-    expect(clock.ofWall(1_700_000_000_000)).toBe(5_000);
-    expect(clock.ofWall(1_700_000_000_000 - 250)).toBe(4_750);
+    clock.setSameKernel(true);
+    expect(clock.fromWall(1_700_000_000_000)).toBe(5_000);
+    expect(clock.fromWall(1_700_000_000_000 - 250)).toBe(4_750);
     expect(clock.toWall(5_100)).toBe(1_700_000_000_100);
   });
 });

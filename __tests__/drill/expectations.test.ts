@@ -1,7 +1,7 @@
 /** Tests that each expectation fails for its own defect only. */
 import { Duration } from "../../contracts/units";
-import type { Expected } from "../../scripts/drill/case";
-import { judge, type Judged } from "../../scripts/drill/expectations";
+import type { CaseExpectations } from "../../scripts/drill/case";
+import { evaluateExpectations, type RunMeasurements } from "../../scripts/drill/expectations";
 import type { PolicyMeasures } from "../../scripts/drill/result";
 import { NO_DUPLICATES } from "./scene-double";
 
@@ -14,7 +14,7 @@ const quiet: PolicyMeasures = {
   undisturbed: true,
   downForMs: 0,
 };
-const good: Judged = {
+const good: RunMeasurements = {
   measures: { lease: quiet, plain: { ...quiet, overlapMs: 95_000, overlapAtMostMs: 95_100, undisturbed: false } },
   duplicates: { ...NO_DUPLICATES, plainOrders: 95 },
   recoveredMs: 5_000,
@@ -23,25 +23,25 @@ const good: Judged = {
   lastWorkerRuns: 7,
   silentForMs: 3_000,
 };
-const all: Expected = {
+const all: CaseExpectations = {
   gap: Duration.seconds(45),
   bound: "node-lost",
   undisturbed: true,
   refused: true,
   silentFor: Duration.seconds(3),
 };
-const failed = (expected: Expected, judged: Judged): string[] =>
-  judge(expected, judged)
+const failed = (expected: CaseExpectations, judged: RunMeasurements): string[] =>
+  evaluateExpectations(expected, judged)
     .filter(({ held }) => !held)
     .map(({ id }) => id!);
-const lease = (change: Partial<PolicyMeasures>): Judged => ({
+const lease = (change: Partial<PolicyMeasures>): RunMeasurements => ({
   ...good,
   measures: { ...good.measures, lease: { ...quiet, ...change } },
 });
 
 test("all hold for a good run, regardless of the plain policy", () => expect(failed(all, good)).toEqual([]));
 
-test.each<[string, Judged]>([
+test.each<[string, RunMeasurements]>([
   // A possible overlap fails too: a worker may have run without writing its tick.
   ["two", lease({ overlapAtMostMs: 0.1 })],
   ["two-at-exchange", lease({ connectionOverlapMs: 1 })],
@@ -61,18 +61,20 @@ test.each<[string, Judged]>([
 ])("%s", (id, judged) => expect(failed(all, judged)).toEqual([id]));
 
 test("a fault that affects no worker fails, unless the case expects no disturbance", () => {
-  const harmless: Expected = { gap: Duration.seconds(45), bound: "node-lost" };
+  const harmless: CaseExpectations = { gap: Duration.seconds(45), bound: "node-lost" };
   expect(failed(harmless, good)).toEqual(["reached"]);
   expect(failed(harmless, lease({ starts: 1, undisturbed: false, longestGapMs: 30_000 }))).toEqual([]);
   expect(failed({ undisturbed: true }, good)).toEqual([]);
 });
 
 test("a paused node may cause an overlap below its bound, and is measured against that bound", () => {
-  const frozen: Expected = { ...all, overlap: Duration.ms(250) };
+  const frozen: CaseExpectations = { ...all, overlap: Duration.ms(250) };
   expect(failed(frozen, lease({ overlapMs: 20, overlapAtMostMs: 249, connectionOverlapMs: 3 }))).toEqual([]);
   expect(failed(frozen, lease({ overlapAtMostMs: 250 }))).toEqual(["two"]);
   expect(
-    judge(frozen, lease({ overlapAtMostMs: 120, longestGapMs: 33_000 })).flatMap(({ bound }) => bound ?? []),
+    evaluateExpectations(frozen, lease({ overlapAtMostMs: 120, longestGapMs: 33_000 })).flatMap(
+      ({ bound }) => bound ?? [],
+    ),
   ).toEqual([
     { id: "frozen", measuredMs: 120, ofMs: 250 },
     { id: "node-lost", measuredMs: 33_000, ofMs: 45_000 },

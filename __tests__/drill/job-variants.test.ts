@@ -2,13 +2,13 @@
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
-import { breaches } from "../../lab/doubles/backend/settings";
+import { findEnvViolations } from "../../lab/doubles/backend/settings";
 import {
   hasMovableClock,
-  isChanged,
-  isTampered,
-  original,
-  plainJob,
+  hasDrillChanges,
+  isStoppedOrHasDrillEnv,
+  withoutDrillChanges,
+  plainWorkerJob,
   withCount,
   withCrash,
   withMovableClock,
@@ -19,7 +19,7 @@ import { environment, unpinned } from "../jobs/worked-example";
 
 const env = loadEnvironment("lab");
 const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;
-const plain = plainJob(worker, env, "server-2");
+const plain = plainWorkerJob(worker, env, "server-2");
 const [group] = plain.TaskGroups;
 const [task] = group.Tasks;
 
@@ -43,7 +43,7 @@ describe("the plain job", () => {
     ]));
 
   test("has an environment that the worker accepts, connects to the lab's exchange, and writes nothing", () => {
-    expect(breaches("worker", { ...task.Env })).toEqual([]);
+    expect(findEnvViolations("worker", { ...task.Env })).toEqual([]);
     expect(task.Env).toMatchObject({
       LAB_SINK: "none",
       BINGX_WS_ENABLED: "true",
@@ -64,18 +64,18 @@ describe("changes of the worker", () => {
     ]) {
       const changed = change(worker);
       expect(changed).not.toEqual(worker);
-      expect([isChanged(changed), isChanged(worker)]).toEqual([true, false]);
-      expect(original(changed)).toEqual(original(worker));
+      expect([hasDrillChanges(changed), hasDrillChanges(worker)]).toEqual([true, false]);
+      expect(withoutDrillChanges(changed)).toEqual(withoutDrillChanges(worker));
     }
-    expect(original(worker).Meta).toEqual(worker.Meta);
-    expect(original(worker).TaskGroups[0].Tasks[0].Env).toEqual(worker.TaskGroups[0].Tasks[0].Env ?? {});
+    expect(withoutDrillChanges(worker).Meta).toEqual(worker.Meta);
+    expect(withoutDrillChanges(worker).TaskGroups[0].Tasks[0].Env).toEqual(worker.TaskGroups[0].Tasks[0].Env ?? {});
   });
 
   test("a new version may persist between cases, but a changed environment may not", () => {
     expect([
-      isTampered(withVersion(worker, "1")),
-      isTampered(withCrash(worker)),
-      isTampered(withMovableClock(worker)),
+      isStoppedOrHasDrillEnv(withVersion(worker, "1")),
+      isStoppedOrHasDrillEnv(withCrash(worker)),
+      isStoppedOrHasDrillEnv(withMovableClock(worker)),
     ]).toEqual([false, true, true]);
     expect([
       hasMovableClock(worker),

@@ -108,7 +108,7 @@ describe("Nomad as an operator", () => {
         ],
       },
     ];
-    expect(await operator.openClosed(["server-1", "server-2", "server-3"])).toEqual(["server-1", "server-2"]);
+    expect(await operator.restoreEligibility(["server-1", "server-2", "server-3"])).toEqual(["server-1", "server-2"]);
     expect(asked.filter(({ line }) => line.startsWith("PUT")).map(({ line }) => line)).toEqual([
       "PUT /v1/node/id-server-1/drain?namespace=gvfx",
       "PUT /v1/node/id-server-2/drain?namespace=gvfx",

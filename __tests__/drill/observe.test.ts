@@ -2,19 +2,19 @@
  * Evidence collection during a run and between runs. Observation continues while one case is cleaned up and the next is
  * arranged.
  */
-import { BetweenRuns } from "../../scripts/drill/between-runs";
-import { observeLab, type ObservedSources } from "../../scripts/drill/observe";
-import type { Evidence } from "../../scripts/drill/scene";
+import { InterRunOverlapTracker } from "../../scripts/drill/between-runs";
+import { observeLab, type EvidenceSources } from "../../scripts/drill/observe";
+import type { Evidence } from "../../scripts/drill/drill-lab";
 import { TickRecord } from "../../scripts/drill/tick-record";
 
-class Sources implements ObservedSources {
+class Sources implements EvidenceSources {
   now = 100_000;
   failing = false;
   runWriters: string[] = [];
-  readonly clock = { now: () => this.now, toWall: (at: number) => at, ofWall: (ms: number) => ms };
+  readonly clock = { now: () => this.now, toWall: (at: number) => at, fromWall: (ms: number) => ms };
   readonly record = new TickRecord();
-  readonly reader = { caughtUp: async () => undefined };
-  readonly between = new BetweenRuns();
+  readonly reader = { waitUntilCaughtUp: async () => undefined };
+  readonly between = new InterRunOverlapTracker();
   readonly jobs = { allocations: async () => [], log: async () => undefined };
   readonly exchange = {
     connections: async () => [],
@@ -39,7 +39,7 @@ class Sources implements ObservedSources {
       { length: (to - from) / 100 + 1 },
       (_, i) => `${i} ${from + i * 100}.0 1700000000000 ${instance}\n`,
     ).join("");
-    this.record.take("server-1", `/alloc/a/alloc/data/ticks.gvfx-worker.${instance}.log`, lines);
+    this.record.append("server-1", `/alloc/a/alloc/data/ticks.gvfx-worker.${instance}.log`, lines);
   }
 
   /** A run that begins now and lasts 10 s. */
@@ -112,6 +112,6 @@ test.each(["abandoned", "not to be gathered"])(
 
 test("malformed lines that hide when a worker ran end the run", async () => {
   const sources = new Sources();
-  sources.record.take("server-1", "/alloc/a/alloc/data/ticks.gvfx-worker.a.log", "one\ntwo\n");
+  sources.record.append("server-1", "/alloc/a/alloc/data/ticks.gvfx-worker.a.log", "one\ntwo\n");
   await expect(sources.run()).rejects.toThrow(/2 in server-1:.*ticks\.gvfx-worker\.a\.log/);
 });

@@ -3,21 +3,21 @@ import { Duration } from "../../contracts/units";
 import { AlertSink } from "../../lab/doubles/exchange/alerts";
 import { drillCommand } from "../../scripts/drill/command";
 import {
-  recovered,
+  hasRecoveredInTime,
   runCell,
-  wasSilent,
-  type RecoveryLook,
-  type RecoveryScene,
+  isSilentOutage,
+  type LabHealth,
+  type RecoveryLab,
 } from "../../scripts/drill/recovery/cell";
-import { measurePaging, receivedSchema } from "../../scripts/drill/recovery/paging";
-import { measureNotServing } from "../../scripts/drill/recovery/serving";
+import { measurePaging, receivedAlertsSchema } from "../../scripts/drill/recovery/paging";
+import { measureApiDowntime } from "../../scripts/drill/recovery/api-downtime";
 import {
   quickCells,
   RECOVERY_FAULTS,
   RECOVERY_MOMENTS,
   sampleCells,
   whyNotApplicable,
-} from "../../scripts/drill/recovery/table";
+} from "../../scripts/drill/recovery/matrix";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { double } from "../guardian/doubles";
@@ -26,7 +26,7 @@ import { everything, withoutVault } from "../jobs/worked-example";
 const SECOND = 1_000;
 
 /** Double of a lab in which the worker stays down for some time after a fault ends. */
-class LabDouble implements RecoveryScene {
+class LabDouble implements RecoveryLab {
   time = 0;
   broken = false;
   backAt = -Infinity;
@@ -43,7 +43,7 @@ class LabDouble implements RecoveryScene {
   now = (): number => this.time;
   wait = async ({ milliseconds }: { readonly milliseconds: number }): Promise<void> => void (this.time += milliseconds);
   say = (): void => undefined;
-  look = async (): Promise<RecoveryLook> => {
+  checkHealth = async (): Promise<LabHealth> => {
     const away = this.broken || this.time - this.backAt < this.comesBackAfterMs;
     return away ? { problems: ["gvfx-worker: 0 of 1 healthy"], away: ["gvfx-worker"] } : { problems: [], away: [] };
   };
@@ -51,12 +51,12 @@ class LabDouble implements RecoveryScene {
     this.done.push(`begin ${id}`);
     return async () => void this.done.push(`end ${id}`);
   };
-  takeAway = async ({ id }: { readonly id: string }): Promise<void> => {
+  injectFault = async ({ id }: { readonly id: string }): Promise<void> => {
     this.broken = true;
     this.brokenAt = this.time;
     this.done.push(`take away ${id}`);
   };
-  bringBack = async (): Promise<void> => {
+  healFault = async (): Promise<void> => {
     this.broken = false;
     this.backAt = this.time;
     this.done.push("bring back");
@@ -101,7 +101,7 @@ test("a lab without Vault and without separate Consul servers leaves out those t
 test("measures the time from the fault's end until health is stable, and names what was down last", async () => {
   const result = await runCell(vault, new LabDouble(30 * SECOND));
   expect(result).toMatchObject({ fault: "vault", wellAfterSeconds: 30, away: { "gvfx-worker": 29 }, problems: [] });
-  expect(recovered(result)).toBe(true);
+  expect(hasRecoveredInTime(result)).toBe(true);
 });
 
 test("a deploy starts before a fault that would make Nomad reject it, and after any other fault", async () => {
@@ -113,12 +113,12 @@ test("a deploy starts before a fault that would make Nomad reject it, and after 
 });
 
 test("planted: a late recovery, no recovery and two workers all count as not recovered", async () => {
-  expect(recovered(await runCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
+  expect(hasRecoveredInTime(await runCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
   const never = await runCell(vault, new LabDouble(3_600 * SECOND));
   expect([never.wellAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
   const two = new LabDouble(0);
   two.twoMs = 1;
-  expect(recovered(await runCell(vault, two))).toBe(false);
+  expect(hasRecoveredInTime(await runCell(vault, two))).toBe(false);
 });
 
 test("a stopped service is restored, even when the drill fails meanwhile", async () => {
@@ -176,7 +176,7 @@ describe("paging", () => {
     [{ noneMs: 60_000, heartbeat: "withheld" }, false],
     [{ noneMs: 59_000 }, false],
   ])("%j: silent is %s", async (lab, silent) => {
-    expect(wasSilent(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
+    expect(isSilentOutage(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
   });
 
   test("the receiver's record: neither a warning nor the late alert of an earlier fault is the page", async () => {
@@ -188,15 +188,15 @@ describe("paging", () => {
       { kind: "outage", severity: "critical", causes: "consul node:server-1" },
     ];
     for (const [index, body] of bodies.entries())
-      await sink.answer(
+      await sink.handle(
         new Request("http://sink/alerts", { method: "POST", body: JSON.stringify(body) }),
         "test",
         (index + 1) * SECOND,
       );
-    await sink.answer(new Request("http://sink/heartbeat"), "test", 0);
-    await sink.answer(new Request("http://sink/heartbeat?of=backup"), "test", 5 * SECOND);
-    const received = receivedSchema.parse(
-      await (await sink.answer(new Request("http://sink/lab/alerts"), "test", 0)).json(),
+    await sink.handle(new Request("http://sink/heartbeat"), "test", 0);
+    await sink.handle(new Request("http://sink/heartbeat?of=backup"), "test", 5 * SECOND);
+    const received = receivedAlertsSchema.parse(
+      await (await sink.handle(new Request("http://sink/lab/alerts"), "test", 0)).json(),
     );
     expect(measurePaging(received, SECOND, 9 * SECOND, Duration.seconds(60))).toMatchObject({
       page: { afterSeconds: 3 },
@@ -216,7 +216,7 @@ describe("paging", () => {
       if (time > 12_000) stop.abort();
     };
     try {
-      expect(await measureNotServing([down.url, flaky.url], "t", stop.signal, { now: () => time, wait })).toBe(4_000);
+      expect(await measureApiDowntime([down.url, flaky.url], "t", stop.signal, { now: () => time, wait })).toBe(4_000);
     } finally {
       await Promise.all([down.close(), flaky.close()]);
     }

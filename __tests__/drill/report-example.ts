@@ -1,15 +1,15 @@
 /** A fictitious drill for the tests of its report. None of its figures were measured. */
-import { measuresOf } from "../../scripts/drill/analysis";
+import { measurePolicy } from "../../scripts/drill/analysis";
 import type {
   CaseRun,
-  Connection,
+  ExchangeConnection,
   DrillEvent,
   DrillReport,
   Expectation,
   LeasePhase,
-  NotRun,
+  SkippedRun,
   Policy,
-  Stretch,
+  RunningInterval,
 } from "../../scripts/drill/result";
 
 /** The machines' clock at the first fault. */
@@ -291,7 +291,7 @@ const CASES: readonly ((shift: number) => Made)[] = [
   }),
 ];
 
-export const EXAMPLE_NOT_RUN: readonly NotRun[] = [
+export const EXAMPLE_NOT_RUN: readonly SkippedRun[] = [
   {
     caseId: "clock",
     title: "The system clock is moved by an hour",
@@ -344,7 +344,7 @@ function runOf(
   }: Made,
   repetition: number,
 ): CaseRun {
-  const stretches = ran.map(([policy, node, name, from, to]): Stretch => ({
+  const stretches = ran.map(([policy, node, name, from, to]): RunningInterval => ({
     policy,
     node,
     instance: `${node}-${name}-${repetition}`,
@@ -352,7 +352,7 @@ function runOf(
     to: ZERO + to,
     ticks: Math.floor((to - from) / 100) + 1,
   }));
-  const connections = stretches.map(({ policy, instance, from, to }): Connection => ({
+  const connections = stretches.map(({ policy, instance, from, to }): ExchangeConnection => ({
     policy,
     instance,
     from: from + 150,
@@ -366,7 +366,7 @@ function runOf(
     connections,
     events: events.map(([at, kind, what]): DrillEvent => ({ at: ZERO + at, kind, what })),
   };
-  const measures = { lease: measuresOf("lease", seen), plain: measuresOf("plain", seen) };
+  const measures = { lease: measurePolicy("lease", seen), plain: measurePolicy("plain", seen) };
   return {
     caseId,
     title,

@@ -1,7 +1,12 @@
 import fc from "../properties";
 import { textWidth } from "../../scripts/deploy/preview/topology/drawing";
-import { BESIDE, dimensionTexts, labelRows, type Anchor } from "../../scripts/drill/report/labels";
-import { LEAST_WIDTH, Scale } from "../../scripts/drill/report/scale";
+import {
+  LABEL_OFFSET_PX,
+  placeDimensionLabels,
+  placeEventLabels,
+  type Anchor,
+} from "../../scripts/drill/report/labels";
+import { MIN_WIDTH_PX, TimeScale } from "../../scripts/drill/report/scale";
 
 const words = fc.constantFrom(
   "all is well",
@@ -31,10 +36,16 @@ const pairs = <T>(all: readonly T[]): (readonly [T, T])[] =>
 test("labels of events do not overlap, at the narrowest width and at any greater one", () => {
   fc.assert(
     fc.property(events, fc.constantFrom(1, 1.3, 2, 4), (given, stretched) => {
-      const width = LEAST_WIDTH * stretched;
-      const placed = labelRows(given).map((label, index) => ({
+      const width = MIN_WIDTH_PX * stretched;
+      const placed = placeEventLabels(given).map((label, index) => ({
         ...label,
-        box: box(given[index].share, width, label.text, label.anchor, label.anchor === "end" ? -BESIDE : BESIDE),
+        box: box(
+          given[index].share,
+          width,
+          label.text,
+          label.anchor,
+          label.anchor === "end" ? -LABEL_OFFSET_PX : LABEL_OFFSET_PX,
+        ),
       }));
       for (const {
         box: [left, right],
@@ -49,13 +60,13 @@ test("labels of events do not overlap, at the narrowest width and at any greater
 });
 
 test("the earlier of two close events is placed higher, so no line crosses a label", () => {
-  const placed = labelRows([0.3, 0.302, 0.304].map((share, index) => ({ share, text: `event ${index}` })));
+  const placed = placeEventLabels([0.3, 0.302, 0.304].map((share, index) => ({ share, text: `event ${index}` })));
   expect(placed.map(({ row }) => row)).toEqual([2, 1, 0]);
   expect(placed.every(({ anchor }) => anchor === "start")).toBe(true);
 });
 
 test("a label is not placed in a row where a later event's line would cross it", () => {
-  const placed = labelRows([
+  const placed = placeEventLabels([
     { share: 0.1, text: "x".repeat(10) },
     { share: 0.2, text: "y".repeat(12) },
     { share: 0.35, text: "z" },
@@ -64,7 +75,7 @@ test("a label is not placed in a row where a later event's line would cross it",
 });
 
 test("a label that fits on neither side is truncated, and its full text is kept", () => {
-  const [label] = labelRows([{ share: 0.5, text: "x".repeat(200) }]);
+  const [label] = placeEventLabels([{ share: 0.5, text: "x".repeat(200) }]);
   expect(label.text).toMatch(/^x+…$/);
   expect(label.whole).toBe("x".repeat(200));
 });
@@ -78,9 +89,9 @@ test("labels of dimension lines do not overlap; the first is always placed if th
   );
   fc.assert(
     fc.property(dimensions, fc.constantFrom(1, 1.3, 2, 4), (given, stretched) => {
-      const placed = dimensionTexts(given);
+      const placed = placeDimensionLabels(given);
       const boxes = placed.flatMap((place, index) =>
-        place ? [box(place.at, LEAST_WIDTH * stretched, given[index].text, place.anchor, place.shift)] : [],
+        place ? [box(place.at, MIN_WIDTH_PX * stretched, given[index].text, place.anchor, place.shift)] : [],
       );
       for (const [one, other] of pairs(boxes)) expect(apart(one, other)).toBe(true);
       expect(placed[0]).toBeDefined();
@@ -91,9 +102,9 @@ test("labels of dimension lines do not overlap; the first is always placed if th
 
 describe("the axis", () => {
   test("counts seconds from the fault, at most one mark in 46 pixels", () => {
-    const scale = new Scale({ from: 992_000, to: 1_062_000 }, 1_000_000);
+    const scale = new TimeScale({ from: 992_000, to: 1_062_000 }, 1_000_000);
     expect(scale.marks().map(({ text }) => text)).toEqual(["0", "10", "20", "30", "40", "50", "60"]);
-    expect(new Scale({ from: 0, to: 20_000 }, 10_000).marks().map(({ text }) => text)).toEqual([
+    expect(new TimeScale({ from: 0, to: 20_000 }, 10_000).marks().map(({ text }) => text)).toEqual([
       "−10",
       "−8",
       "−6",
@@ -107,14 +118,14 @@ describe("the axis", () => {
       "10",
     ]);
     for (const length of [50, 900, 30_000, 300_000, 7_200_000])
-      expect(new Scale({ from: 0, to: length }, 0).marks().length).toBeLessThanOrEqual(
-        Math.floor(LEAST_WIDTH / 46) + 1,
+      expect(new TimeScale({ from: 0, to: length }, 0).marks().length).toBeLessThanOrEqual(
+        Math.floor(MIN_WIDTH_PX / 46) + 1,
       );
   });
 
   test("clamps times outside its range to the edge", () => {
-    const scale = new Scale({ from: 100, to: 200 }, 100);
+    const scale = new TimeScale({ from: 100, to: 200 }, 100);
     expect([scale.x(50), scale.x(150), scale.x(900), scale.width(0, 150)]).toEqual(["0%", "50%", "100%", "50%"]);
-    expect(new Scale({ from: 100, to: 100 }, 100).x(100)).toBe("0%");
+    expect(new TimeScale({ from: 100, to: 100 }, 100).x(100)).toBe("0%");
   });
 });

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { drillPage } from "../../scripts/drill/report/page";
-import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { exampleReport } from "./report-example";
 
 const FOLDER = join("dist", "drill-example");
@@ -11,10 +11,12 @@ const IN_PAGE = readFileSync(join(__dirname, "in-page.js"), "utf8");
 const VIEWS = [1280, 800, 390].flatMap((width) => (["light", "dark"] as const).map((scheme) => ({ width, scheme })));
 
 const faults = (page: Page): Promise<string[]> => page.evaluate(`${IN_PAGE}; inPage.faults()`);
-const there = CHROMIUM ? describe : describe.skip;
+const there = CHROMIUM_EXECUTABLE ? describe : describe.skip;
 
 there(
-  CHROMIUM ? "in headless Chromium" : "in headless Chromium (skipped: none at CHROMIUM_PATH or in the usual places)",
+  CHROMIUM_EXECUTABLE
+    ? "in headless Chromium"
+    : "in headless Chromium (skipped: none at CHROMIUM_PATH or in the usual places)",
   () => {
     let browser: Browser;
     const shown = drillPage(exampleReport());

@@ -2,13 +2,13 @@ import { readFileSync } from "node:fs";
 import { drillMarginsSchema } from "../../scripts/build/docs/worker";
 import { html } from "../../scripts/deploy/preview/page/html";
 import { renderDrillPage, readDrillRecord } from "../../scripts/build/docs/drill";
-import { verdictTitle } from "../../scripts/drill/report/glance";
+import { verdictTitle } from "../../scripts/drill/report/overview";
 import { drillRecord, recordJson, reportJson } from "../../scripts/drill/report/json";
-import { lanesOf, nodesOf } from "../../scripts/drill/report/lanes";
+import { assignLanes, workerNodeNames } from "../../scripts/drill/report/lanes";
 import { drillSummary } from "../../scripts/drill/report/markdown";
 import { drillPage } from "../../scripts/drill/report/page";
 import { timelineHtml } from "../../scripts/drill/report/timeline";
-import { timeText } from "../../scripts/drill/report/words";
+import { formatDurationMs } from "../../scripts/drill/report/format";
 import type { CaseRun, DrillReport } from "../../scripts/drill/result";
 import { exampleReport } from "./report-example";
 
@@ -182,15 +182,18 @@ describe("a timeline", () => {
 
   test("has the same lanes for both policies; concurrent workers on one node get a lane each", () => {
     const run = runOf("count-2");
-    expect(nodesOf(run)).toEqual(["server-1"]);
-    expect(lanesOf("lease", run, ["server-1", "server-2"]).map(({ node }) => node)).toEqual(["server-1", "server-2"]);
-    const plain = lanesOf("plain", run, ["server-1"]);
+    expect(workerNodeNames(run)).toEqual(["server-1"]);
+    expect(assignLanes("lease", run, ["server-1", "server-2"]).map(({ node }) => node)).toEqual([
+      "server-1",
+      "server-2",
+    ]);
+    const plain = assignLanes("plain", run, ["server-1"]);
     expect(plain.map(({ stretches }) => stretches.map(({ ordinal }) => ordinal))).toEqual([[1], [2]]);
   });
 
   test("workers that follow each other on a node share its lane", () => {
     expect(
-      lanesOf("plain", runOf("engine-killed"), ["server-1", "server-2"]).map(({ stretches }) =>
+      assignLanes("plain", runOf("engine-killed"), ["server-1", "server-2"]).map(({ stretches }) =>
         stretches.map(({ ordinal }) => ordinal),
       ),
     ).toEqual([[1, 2], [3]]);
@@ -199,17 +202,17 @@ describe("a timeline", () => {
   test("a lease acquired before the run is drawn too, although the log has no entry for it within the run", () => {
     const run = runOf("partition-30s");
     expect(run.phases[0].phase).toBe("draining");
-    expect(lanesOf("lease", run, ["server-2"])[0].phases[0]).toMatchObject({
+    expect(assignLanes("lease", run, ["server-2"])[0].phases[0]).toMatchObject({
       phase: "active",
       from: run.from,
       to: run.phases[0].at,
     });
-    expect(lanesOf("lease", run, ["server-1"])[0].phases[0]).toMatchObject({ phase: "standby" });
+    expect(assignLanes("lease", run, ["server-1"])[0].phases[0]).toMatchObject({ phase: "standby" });
   });
 
   test("a lease whose holder was frozen is drawn for as long as its worker ran", () => {
     const run = runOf("node-paused");
-    const [first] = lanesOf("lease", run, ["server-2"])[0].phases;
+    const [first] = assignLanes("lease", run, ["server-2"])[0].phases;
     expect(first).toMatchObject({ phase: "active", from: run.from });
     expect(first.to).toBe(run.stretches[0].to);
   });
@@ -225,7 +228,7 @@ describe("times", () => {
     [99_949, "99.9 s"],
     [99_950, "100 s"],
     [312_400, "312 s"],
-  ])("%d is %s", (ms, text) => expect(timeText(ms)).toBe(text.replace(" ", "\u00a0")));
+  ])("%d is %s", (ms, text) => expect(formatDurationMs(ms)).toBe(text.replace(" ", "\u00a0")));
 });
 
 describe("as data", () => {

@@ -1,9 +1,9 @@
 /** A case from its arrangement to its verdict, on a double of the lab. */
 import { Duration } from "../../contracts/units";
 import type { DrillCase } from "../../scripts/drill/case";
-import { CASES, HAND_OVER, NODE_LOST } from "../../scripts/drill/cases";
-import { passed } from "../../scripts/drill/result";
-import { runCase, REPLACED_WITHIN, WELL_WITHIN } from "../../scripts/drill/run-case";
+import { CASES, EXPECT_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../scripts/drill/cases";
+import { hasRunPassed } from "../../scripts/drill/result";
+import { runCase, REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../scripts/drill/run-case";
 import { Interrupted } from "../../scripts/command/errors";
 import { SceneDouble } from "./scene-double";
 
@@ -13,7 +13,7 @@ const killed: DrillCase = {
   group: "Nodes",
   given: { leader: "other" },
   steps: [{ fault: "kill", at: "worker-node", for: "until replaced" }],
-  expect: NODE_LOST,
+  expect: EXPECT_NODE_LOSS_FAILOVER,
 };
 const run = (drillCase: DrillCase, scene: SceneDouble, said: string[] = []) =>
   runCase(drillCase, scene, { repetition: 1, say: (line) => said.push(line), startedAt: "2026-01-01T00:00:00.000Z" });
@@ -38,7 +38,7 @@ test("a lost node: arranged, observed, kept down until the worker runs elsewhere
     recoveredMs: 2_000,
     measures: { lease: { overlapMs: 0, longestGapMs: 30_000, starts: 1 }, plain: { undisturbed: true } },
   });
-  expect(passed(found)).toBe(true);
+  expect(hasRunPassed(found)).toBe(true);
 });
 
 test("a gap beyond the bound fails, and says by how much", async () => {
@@ -68,7 +68,7 @@ test("a second concurrent worker fails the case, even if everything else is heal
     { ...killed, steps: [{ fault: "partition", at: "worker-node", for: Duration.seconds(30) }] },
     scene,
   );
-  expect(passed(found)).toBe(false);
+  expect(hasRunPassed(found)).toBe(false);
   expect(found.measures.lease.overlapMs).toBeGreaterThan(29_000);
 });
 
@@ -77,8 +77,8 @@ test("the wait for a worker that never starts times out, and the fault is healed
   scene.replacedAfterMs = 10_000_000;
   const began = scene.time;
   const found = await run(killed, scene);
-  expect(scene.healedAt - began).toBeLessThan(REPLACED_WITHIN.milliseconds + 5_000);
-  expect(found.events.map(({ what }) => what)).toContainEqual(expect.stringContaining(` ${REPLACED_WITHIN}`));
+  expect(scene.healedAt - began).toBeLessThan(REPLACEMENT_TIMEOUT.milliseconds + 5_000);
+  expect(found.events.map(({ what }) => what)).toContainEqual(expect.stringContaining(` ${REPLACEMENT_TIMEOUT}`));
   expect(found.expectations.find(({ id }) => id === "well-again")).toMatchObject({ held: false });
 });
 
@@ -87,7 +87,7 @@ test("the wait for a lab that stays unhealthy times out, and fails the case", as
   scene.wellAfterMs = Infinity;
   const found = await run(killed, scene);
   expect(found.recoveredMs).toBeNull();
-  expect(found.to - found.from).toBeLessThan(WELL_WITHIN.milliseconds + 60_000);
+  expect(found.to - found.from).toBeLessThan(RECOVERY_TIMEOUT.milliseconds + 60_000);
   expect(found.expectations.at(-1)).toMatchObject({ id: "well-again", held: false });
 });
 
@@ -101,7 +101,7 @@ test.each(["arrange", "observe", "perform", "end"] as const)(
     expect(scene.log.at(-1)).toBe("restore");
     expect(scene.log.filter((line) => line === "abandon")).toHaveLength(where === "perform" ? 1 : 0);
     expect(found.error).toBeTruthy();
-    expect(passed(found)).toBe(false);
+    expect(hasRunPassed(found)).toBe(false);
   },
 );
 
@@ -119,7 +119,7 @@ test("a refusal is reported with Nomad's message, and a case that expects one fa
   const scene = new SceneDouble();
   scene.replacedAfterMs = null;
   scene.refused = "group count was greater than scaling policy maximum: 2 > 1";
-  expect(passed(await run(refusedCase, scene))).toBe(true);
+  expect(hasRunPassed(await run(refusedCase, scene))).toBe(true);
   scene.refused = undefined;
   const taken = await run(refusedCase, scene);
   expect(taken.expectations.filter(({ held }) => !held)).toMatchObject([{ id: "refused" }]);
@@ -134,12 +134,12 @@ test("an action that hands over is watched until another worker runs; a harmless
       title: "a new version",
       group: "Operations",
       steps: [{ act: "redeploy", replaces: true }],
-      expect: HAND_OVER,
+      expect: EXPECT_HANDOVER,
     },
     scene,
   );
   expect(handed.events.map(({ what }) => what)).toContainEqual(expect.stringContaining("server-2"));
-  expect(passed(handed)).toBe(true);
+  expect(hasRunPassed(handed)).toBe(true);
   const disturbed = await run(
     {
       id: "cut",
@@ -175,11 +175,11 @@ describe("confirming a fault that should not disturb the worker", () => {
   test("happens before the fault is healed; an ineffective fault is healed, and proves nothing", async () => {
     const silent = CASES.find(({ id }) => id === "leader-silent")!;
     const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
-    expect(passed(await run(silent, scene))).toBe(true);
+    expect(hasRunPassed(await run(silent, scene))).toBe(true);
     expect(scene.log.filter((line) => /^(confirm|heal) /.test(line))).toEqual(["confirm pause", "heal pause"]);
     // A handover within the bound also passes. Planted: a slower one fails.
     const replaced = (ms: number) => run(silent, Object.assign(new SceneDouble(), { replacedAfterMs: ms }));
-    expect([passed(await replaced(1_200)), passed(await replaced(9_000))]).toEqual([true, false]);
+    expect([hasRunPassed(await replaced(1_200)), hasRunPassed(await replaced(9_000))]).toEqual([true, false]);
     scene.effective = false;
     const found = await run(silent, scene);
     expect([found.error, scene.broken.size]).toEqual(["the leader leads still", 0]);

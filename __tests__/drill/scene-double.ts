@@ -1,11 +1,11 @@
 /** A double of a lab whose time passes only during a wait, with one worker that a fault stops for a while. */
 import type { Duration } from "../../contracts/units";
-import type { Given, Step } from "../../scripts/drill/case";
-import type { Duplicates, Stretch } from "../../scripts/drill/result";
-import type { Evidence, Mark, Running, Scene } from "../../scripts/drill/scene";
+import type { CasePreconditions, CaseStep } from "../../scripts/drill/case";
+import type { DuplicateCounts, RunningInterval } from "../../scripts/drill/result";
+import type { Evidence, RecordEvent, RunningWorker, DrillLab } from "../../scripts/drill/drill-lab";
 import { Interrupted } from "../../scripts/command/errors";
 
-export const NO_DUPLICATES: Duplicates = {
+export const NO_DUPLICATES: DuplicateCounts = {
   orders: 0,
   ordersSent: 40,
   ordersInOverlap: 0,
@@ -14,13 +14,13 @@ export const NO_DUPLICATES: Duplicates = {
   rows: 0,
 };
 
-export class SceneDouble implements Scene {
+export class SceneDouble implements DrillLab {
   /** Milliseconds. */
   time = 1_000_000;
   /** The actions performed, in order. */
   readonly log: string[] = [];
   /** Stretches of the workers. The last one of each policy is still running. */
-  stretches: Stretch[] = [];
+  stretches: RunningInterval[] = [];
   broken = new Set<string>();
   /** How long a fault leaves the lease without a worker; null: it never stops. */
   replacedAfterMs: number | null = 30_000;
@@ -31,7 +31,7 @@ export class SceneDouble implements Scene {
   failsIn: "arrange" | "perform" | "observe" | "end" | undefined;
   /** When the operator presses Ctrl-C. */
   interruptedAt = Infinity;
-  duplicates: Duplicates = NO_DUPLICATES;
+  duplicates: DuplicateCounts = NO_DUPLICATES;
   /** Period in which the exchange receives no orders from the worker, which otherwise sends one a second. */
   cutOff: { readonly from: number; readonly to: number } | undefined;
   overlapBeforeMs = 0;
@@ -45,11 +45,11 @@ export class SceneDouble implements Scene {
     this.begin("plain", "server-1", 0);
   }
 
-  begin(policy: Stretch["policy"], node: string, from = this.time): void {
+  begin(policy: RunningInterval["policy"], node: string, from = this.time): void {
     this.stretches.push({ policy, instance: `${policy}-${(this.count += 1)}`, node, from, to: Infinity, ticks: 1 });
   }
 
-  stopWorker(policy: Stretch["policy"], at = this.time): void {
+  stopWorker(policy: RunningInterval["policy"], at = this.time): void {
     this.stretches = this.stretches.map((stretch) =>
       stretch.policy === policy && stretch.to === Infinity ? { ...stretch, to: at } : stretch,
     );
@@ -65,9 +65,9 @@ export class SceneDouble implements Scene {
   };
   readonly problems = async () =>
     this.broken.size === 0 && this.time - this.healedAt >= this.wellAfterMs ? [] : ["gvfx-api: 1 of 2 healthy"];
-  readonly running = (policy: Running["policy"]): Running[] =>
+  readonly running = (policy: RunningWorker["policy"]): RunningWorker[] =>
     this.stretches.filter((it) => it.policy === policy && it.from <= this.time && it.to >= this.time);
-  readonly arrange = async (given: Given) => {
+  readonly arrange = async (given: CasePreconditions) => {
     this.log.push(`arrange ${JSON.stringify(given)}`);
     if (this.failsIn === "arrange") throw new Error("the lab is not well");
   };
@@ -98,7 +98,7 @@ export class SceneDouble implements Scene {
       },
     };
   };
-  readonly perform = async (step: Exclude<Step, { readonly wait: Duration }>, mark: Mark) => {
+  readonly perform = async (step: Exclude<CaseStep, { readonly wait: Duration }>, mark: RecordEvent) => {
     const what = "act" in step ? step.act : step.fault;
     if (this.failsIn === "perform") {
       this.broken.add(what);

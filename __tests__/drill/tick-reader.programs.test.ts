@@ -38,17 +38,17 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     const clock = new DrillClock();
     reader = new TickReader({ engine: new Engine([shim]), nodes: [node], dataDir: folder, record, clock });
     reader.start();
-    await reader.caughtUp();
+    await reader.waitUntilCaughtUp();
     const [old] = record.stretches(0, Infinity);
     expect(old.to).toBe(1_000_000 + 999 * 100);
     expect(old.ticks).toBeGreaterThan(100);
     expect(old.ticks).toBeLessThan(300);
     appendFileSync(file, tick(1_000) + tick(1_001).slice(0, 10));
-    await reader.caughtUp();
+    await reader.waitUntilCaughtUp();
     expect(record.stretches(0, Infinity)[0].to).toBe(1_000_000 + 1_000 * 100);
     appendFileSync(file, tick(1_001).slice(10));
     writeFileSync(join(data, "ticks.gvfx-worker.host_8_cd.log"), tick(5).replace("host/7/ab", "host/8/cd"));
-    await reader.caughtUp();
+    await reader.waitUntilCaughtUp();
     expect(
       record
         .stretches(0, Infinity)
@@ -77,12 +77,12 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
       clock: new DrillClock(),
     });
     reader.start();
-    await reader.caughtUp();
+    await reader.waitUntilCaughtUp();
     const began = readFileSync(pidFile, "utf8");
     process.kill(Number(began));
     appendFileSync(join(crowd, many[0]), tick(2).replace("host/7/ab", many[0]));
     while (readFileSync(pidFile, "utf8") === began) await pause(50);
-    await reader.caughtUp();
+    await reader.waitUntilCaughtUp();
     const ticks = record
       .stretches(0, Infinity)
       .filter(({ instance }) => many.includes(instance))
@@ -105,7 +105,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
         return () => (now += 20_000);
       })(),
     );
-    await expect(reader.caughtUp()).rejects.toThrow(/ server-2 .* lab status$/);
+    await expect(reader.waitUntilCaughtUp()).rejects.toThrow(/ server-2 .* lab status$/);
     jest.restoreAllMocks();
   });
 });

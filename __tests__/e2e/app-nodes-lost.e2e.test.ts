@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeWithoutData } from "../../environments/schema";
-import { appNodesLost } from "../../scripts/build/runbooks/app-nodes-lost";
-import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
-import { quorumLoss } from "../../scripts/build/runbooks/quorum-loss";
+import { appNodesLostRunbook } from "../../scripts/build/runbooks/app-nodes-lost";
+import { nodeLossRunbook } from "../../scripts/build/runbooks/node-loss";
+import { quorumLossRunbook } from "../../scripts/build/runbooks/quorum-loss";
 import { listSteps } from "../../scripts/build/runbooks/runbook";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream, backup, type Fingerprint } from "./backups";
@@ -22,7 +22,7 @@ const dataNode = environment.dataPlane.node;
 const backupNode = nodeWithoutData(environment).name;
 
 describeUnless(labMissing(), "both app nodes are lost", () => {
-  const [voter, replace, data, app, resume, verify] = listSteps(appNodesLost(environment, GVFX));
+  const [voter, replace, data, app, resume, verify] = listSteps(appNodesLostRunbook(environment, GVFX));
   let fingerprint: Fingerprint;
   let file: Awaited<ReturnType<typeof storeFile>>;
 
@@ -62,7 +62,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
   step("the data node is lost too, and the witness becomes the only voter", 5, async () => {
     await gvfxLab("break", "kill", dataNode);
     const operator = new Operator(WITNESS_LEFT);
-    const [, , recover] = await operator.open(quorumLoss);
+    const [, , recover] = await operator.open(quorumLossRunbook);
     const { name, tailnetAddress } = environment.witness;
     await operator.follow(recover.actions![1], { on: name, values: { ADDRESS: tailnetAddress! } });
     await operator.awaitChecks(recover.look, 90);
@@ -72,7 +72,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
 
   step("two blank machines replace them", 12, async () => {
     const purger = new Operator(WITNESS_LEFT);
-    const [, , , { actions }] = await purger.open(nodeLoss);
+    const [, , , { actions }] = await purger.open(nodeLossRunbook);
     for (const { ID } of JSON.parse(await purger.run("nomad node status -json")) as { ID: string }[])
       await purger.follow(actions![2], { values: { NODE_ID: ID } });
     const operator = await openShell();
@@ -95,7 +95,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const operator = await openShell();
     const since = new Date();
     const purger = new Operator(WITNESS_LEFT);
-    await purger.open(nodeLoss);
+    await purger.open(nodeLossRunbook);
     const [start, purge, deploy] = app.actions!;
     await operator.follow(start);
     await purger.follow(purge);

@@ -136,7 +136,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     folder.write("cdk.tf.json", synthesize());
     expect(words((await plan()).output)).toMatch(/Plan: 1 to add, [01] to change, 0 to destroy/);
     const applied = await terraform("apply", "-auto-approve", "-input=false");
-    expect(applied.status === 0 ? "" : `${applied.output}\n${cloud.consoles.join("\n")}`).toBe("");
+    expect(applied.status === 0 ? "" : `${applied.output}\n${cloud.bootErrors.join("\n")}`).toBe("");
     said = `${first.output}${applied.output}`;
     const [{ userData }] = cloud.vultr.instances;
     // The tailnet auth key, the first line of the SSH host key, and the password that Vultr generates.
@@ -208,7 +208,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
   });
 
   test("the witness joined with a single-use key, has the key's tags, and its tailnet address was read back", async () => {
-    expect(cloud.consoles).toEqual([]);
+    expect(cloud.bootErrors).toEqual([]);
     expect(cloud.tailnet.devices[2]).toMatchObject({
       hostname: "witness",
       tags: ["tag:gvfx-server", "tag:gvfx-witness"],
@@ -250,7 +250,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
   });
 
   test("no other host was contacted: the doubles refuse all but Vultr and Tailscale", () => {
-    expect(cloud.refused).toEqual([]);
+    expect(cloud.refusedTargets).toEqual([]);
   });
 
   describe("planted", () => {
@@ -337,7 +337,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     async function madeAnew(address: string): Promise<void> {
       cloud.witnessAddress = address;
       const applied = await terraform("apply", "-auto-approve", "-input=false");
-      expect(applied.status === 0 ? "" : `${applied.output}\n${cloud.consoles.join("\n")}`).toBe("");
+      expect(applied.status === 0 ? "" : `${applied.output}\n${cloud.bootErrors.join("\n")}`).toBe("");
       expect((await folder.outputs()).address).toBe(address);
       expect(cloud.vultr.instances.map(({ main_ip }) => main_ip)).toEqual([RESERVED_ADDRESS]);
       const { status, output } = await plan();

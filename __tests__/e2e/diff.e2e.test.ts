@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
 import { OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
-import { credentials } from "../../scripts/systems/lab/variables";
+import { providerCredentials } from "../../scripts/systems/lab/variables";
 import { STACK_IDS } from "../../contracts/stacks";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, GVFX_LAB, LAB, labMissing } from "./lab-fixture";
@@ -27,7 +27,7 @@ const gvfxDiff = (args: readonly string[], accept: readonly number[], name = LAB
 const barePlan = () =>
   run("terraform", ["plan", "-detailed-exitcode", "-input=false", "-no-color", "-lock=false"], {
     cwd: join(OUTPUT_FOLDER, "stacks", "app"),
-    env: { CHECKPOINT_DISABLE: "1", ...credentials(environment, "app") },
+    env: { CHECKPOINT_DISABLE: "1", ...providerCredentials(environment, "app") },
     accept: [0],
   });
 

@@ -11,9 +11,9 @@ import { IMAGE_ROLES } from "../../contracts/images";
 import { quoted } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
 import type { RestoreReport } from "../../scripts/data/restore/report";
-import { overlapsOf } from "../../scripts/drill/analysis-intervals";
-import { FOREIGN_KEY, FOREIGN_PATH } from "../../scripts/lab/existing";
-import { labAccess } from "../../scripts/systems/lab/credentials";
+import { findOverlaps } from "../../scripts/drill/analysis-intervals";
+import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/existing-cluster";
+import { readLabAccess } from "../../scripts/systems/lab/credentials";
 import type { Side } from "../../scripts/systems/sides";
 import { fingerprint } from "../../scripts/systems/ssh";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -65,7 +65,7 @@ function initFlags(): string {
   };
   return [
     "--nodes server-1,server-2 --witness witness --ssh-user root --legacy trader@legacy --adopt-nomad",
-    `--host-keys ${Object.values(labAccess(environment).hostKeys).map(fingerprint).join(",")}`,
+    `--host-keys ${Object.values(readLabAccess(environment).hostKeys).map(fingerprint).join(",")}`,
     `--registry ${images.registry.host} --releases http://${lab.existing!.releases}`,
     ...Object.entries(settings).map(([path, value]) => `--set ${quoted(`${path}=${JSON.stringify(value)}`)}`),
   ].join(" ");
@@ -84,7 +84,7 @@ async function applyDoctorsFixes(suffix: string): Promise<number> {
     log(`${id}: ${mend}`);
     await shell(
       NODES.find((node) => id.startsWith(node)) ?? NODES[0],
-      `export CONSUL_HTTP_TOKEN=${labAccess(environment).consul.token}\n${script}`,
+      `export CONSUL_HTTP_TOKEN=${readLabAccess(environment).consul.token}\n${script}`,
     );
   }
   return failed.length;
@@ -94,13 +94,13 @@ async function applyDoctorsFixes(suffix: string): Promise<number> {
  * Reads the state that must not change: the processes of the operator's jobs, and Consul's processes, files and data.
  */
 async function readTheirs(): Promise<string[]> {
-  const token = `CONSUL_HTTP_TOKEN=${labAccess(environment).consul.token}`;
+  const token = `CONSUL_HTTP_TOKEN=${readLabAccess(environment).consul.token}`;
   const consul =
     "systemctl show --property MainPID consul; find /etc/consul.d /usr/bin/consul -type f -exec cksum {} + | sort";
   return Promise.all([
     shell("server-2", `pgrep -of ${quoted("^/bin/sh -c while .*/reports/log")}`),
     shell(CLIENT, "pgrep -fx '/bin/sleep infinity'"),
-    shell("witness", `${token} consul kv get ${FOREIGN_KEY}`),
+    shell("witness", `${token} consul kv get ${EXISTING_CONSUL_KEY}`),
     ...NODES.map((node) => shell(node, consul)),
   ]);
 }
@@ -196,7 +196,7 @@ describeUnless(labMissing(), "existing machines", () => {
 
   check("the operator's jobs, Consul and tailnet rule are untouched", 3, async () => {
     expect(await readTheirs()).toEqual(theirs);
-    expect(await shell("server-2", `find ${FOREIGN_PATH}/log -newermt '-10 seconds'`)).not.toBe("");
+    expect(await shell("server-2", `find ${EXISTING_JOB_HOST_PATH}/log -newermt '-10 seconds'`)).not.toBe("");
     await shell(
       "server-1",
       `systemd-run --collect timeout 60 python3 -m http.server --directory /var/empty ${UNRELATED_PORT}`,
@@ -280,7 +280,7 @@ describeUnless(labMissing(), "existing machines", () => {
 
   check("two workers ran for 0 ms", 1, async () => {
     const stretches = await ticks().read();
-    expect(overlapsOf(stretches)).toEqual([]);
+    expect(findOverlaps(stretches)).toEqual([]);
     const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
     expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
   });

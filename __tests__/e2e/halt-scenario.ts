@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../contracts/services";
 import { HALTED_STATUS } from "../../contracts/trading";
-import { BREAKER_REASON } from "../../runtime/guardian/halt-record";
+import { CIRCUIT_BREAKER_REASON } from "../../runtime/guardian/halt-record";
 import { run } from "../../scripts/systems/run";
 import type { TradingState } from "../../scripts/trading/state";
 import { askApp, eventually, GVFX_LAB, gvfxLab, LAB } from "./lab-fixture";
@@ -110,11 +110,15 @@ export class HaltScenario {
 
   /** Writes what the app's circuit breaker writes when it trips, and then when its cooldown of at least a minute ends. */
   async tripCircuitBreaker(): Promise<void> {
-    await askApp(`UPDATE agent_configurations SET kill_switch = true, kill_switch_reason = '${BREAKER_REASON}'`);
-    await eventually(60, async () =>
-      expect(await askApp("SELECT kill_switch_reason FROM agent_configurations")).not.toContain(BREAKER_REASON),
+    await askApp(
+      `UPDATE agent_configurations SET kill_switch = true, kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
     );
-    await askApp(`UPDATE agent_configurations SET kill_switch = false WHERE kill_switch_reason = '${BREAKER_REASON}'`);
+    await eventually(60, async () =>
+      expect(await askApp("SELECT kill_switch_reason FROM agent_configurations")).not.toContain(CIRCUIT_BREAKER_REASON),
+    );
+    await askApp(
+      `UPDATE agent_configurations SET kill_switch = false WHERE kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
+    );
   }
 
   async restartGateways(reason: string): Promise<void> {

@@ -2,9 +2,9 @@
 import { spawnSync } from "node:child_process";
 import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
-import type { IngestionRun } from "../../lab/doubles/backend/count";
+import type { IngestionRun } from "../../lab/doubles/backend/ingestion-faults";
 import { loadEnvironment } from "../../environments/load";
-import { labAccess, type Endpoint, type LabAccess } from "../../scripts/systems/lab/credentials";
+import { readLabAccess, type Endpoint, type LabAccess } from "../../scripts/systems/lab/credentials";
 import { request, type HttpResponse } from "../../scripts/systems/http";
 import { run, type RunResult } from "../../scripts/systems/run";
 
@@ -122,7 +122,7 @@ export async function gvfxLease<T>(...args: string[]): Promise<T & { readonly ex
 }
 
 export function access(): LabAccess & { readonly nomad: Endpoint } {
-  const all = labAccess(environment);
+  const all = readLabAccess(environment);
   if (!all.nomad) throw new Error("foundation is not deployed");
   return { ...all, nomad: all.nomad };
 }

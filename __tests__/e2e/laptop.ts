@@ -2,7 +2,7 @@
 import { dirname } from "node:path";
 import { containerName } from "../../constructs/lab/names";
 import { STACK_IDS } from "../../contracts/stacks";
-import { controlServerKey, labAccess } from "../../scripts/systems/lab/credentials";
+import { readHeadscaleApiKey, readLabAccess } from "../../scripts/systems/lab/credentials";
 import { run, type RunOptions, type RunResult } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { environment } from "./lab-fixture";
@@ -43,9 +43,9 @@ export async function prepareLaptop(): Promise<void> {
     `${unpackIn(APP_CHECKOUT)}; cd ${APP_CHECKOUT}; git init -q; git add .; git -c user.name=lab -c user.email=lab@lab.internal commit -q --allow-empty -m stand-ins`,
   );
 
-  const { consul, sshPrivateKey } = labAccess(environment);
+  const { consul, sshPrivateKey } = readLabAccess(environment);
   const profile = `export HOME=/home/operator SSH_AUTH_SOCK=/run/agent.sock CHECKPOINT_DISABLE=1 NO_COLOR=1 npm_config_update_notifier=false
-export CONSUL_HTTP_TOKEN=${consul.token} TAILSCALE_API_KEY=${controlServerKey()}
+export CONSUL_HTTP_TOKEN=${consul.token} TAILSCALE_API_KEY=${readHeadscaleApiKey()}
 # The control server's CA.
 export SSL_CERT_FILE=/etc/tailnet/ca.pem NODE_EXTRA_CA_CERTS=/etc/tailnet/ca.pem
 cd ${CLONE}

@@ -6,8 +6,8 @@ import { readFileSync, rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { overlapsOf } from "../../scripts/drill/analysis-intervals";
-import type { CutoverStatus } from "../../scripts/migration/cutover/text";
+import { findOverlaps } from "../../scripts/drill/analysis-intervals";
+import type { CutoverStatus } from "../../scripts/migration/cutover/format";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
 import type { Side } from "../../scripts/systems/sides";
 import { run, type RunOptions } from "../../scripts/systems/run";
@@ -289,7 +289,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     const stretches = await ticks().read();
     const workers = new Set(stretches.map(({ instance }) => instance)).size;
     log(`  ${stretches.reduce((sum, it) => sum + it.ticks, 0)} ticks of ${workers} workers`);
-    expect(overlapsOf(stretches)).toEqual([]);
+    expect(findOverlaps(stretches)).toEqual([]);
     const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
     expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
     // A new worker starts after the deploy, the move, the cutover, the restart, the Consul outage, the restore and the

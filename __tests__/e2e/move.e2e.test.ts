@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { writeDataset } from "../../scripts/data/dataset/write";
-import { moves, movesFolder } from "../../scripts/migration/data-move/journal";
+import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
 import type { SnapshotReport, TableDiff } from "../../scripts/data/snapshot/types";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
@@ -99,7 +99,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
   }, 120_000);
   afterAll(async () => {
     const undone =
-      moves(MOVES).length > 0 ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
+      listMoveIds(MOVES).length > 0 ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
     // Restores the lab's normal state: an interrupted undo may have left the legacy processes stopped.
     await startLegacy();
     await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: trafficBefore });
@@ -185,7 +185,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
       ),
     ).toEqual([]);
     // An undo restores legacy's original data.
-    const [move] = moves(MOVES);
+    const [move] = listMoveIds(MOVES);
     await gvfxData(["import", join(MOVES, move, "legacy.zip"), "--to", "legacy", "--replace-everything"]);
   }, 300_000);
 });

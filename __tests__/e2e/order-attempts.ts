@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { allocationServiceName } from "../../contracts/services";
 import type { Order } from "../../lab/doubles/exchange/orders";
-import { FRONTEND_PROXY } from "../../scripts/systems/app/request";
+import { FRONTEND_PROXY_PREFIX } from "../../scripts/systems/app/request";
 import { request, type RequestOptions } from "../../scripts/systems/http";
 import { apiToken, askApp, askConsul, CONVEX, eventually, inMachine, OPERATOR, query } from "./lab-fixture";
 
@@ -13,8 +13,8 @@ export const API = "http://127.0.0.1:28787";
 const GATEWAY_ROUTES = [
   "http://127.0.0.1:18787/agent/enable",
   `${API}/agent/%65nable`,
-  `http://127.0.0.1:13000${FRONTEND_PROXY}/agent/enable`,
-  `http://127.0.0.1:23000${FRONTEND_PROXY}/agent/enable`,
+  `http://127.0.0.1:13000${FRONTEND_PROXY_PREFIX}/agent/enable`,
+  `http://127.0.0.1:23000${FRONTEND_PROXY_PREFIX}/agent/enable`,
 ];
 const PAUSE_MS = 1_000;
 

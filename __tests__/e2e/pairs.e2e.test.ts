@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
-import { isSource } from "../../scripts/migration/data-move/steps/source";
+import { isLegacyConvexUrl } from "../../scripts/migration/data-move/steps/safety-checks";
 import { moveSettings } from "../../scripts/migration/data-move/settings";
-import { moves, movesFolder } from "../../scripts/migration/data-move/journal";
+import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
@@ -142,7 +142,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     await eventually(60, async () => expect((await lease()).verdict).toBe("unleased"));
   }, 120_000);
   afterAll(async () => {
-    if (moves(MOVES).length > 0) await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]);
+    if (listMoveIds(MOVES).length > 0) await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]);
     await onLegacy("scripts/stop-worker.sh");
     await setKey(workerOwner, "nomad");
     await eventually(90, async () => expect((await lease()).well).toBe(true));
@@ -164,8 +164,8 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
 
   test("a second move is refused, and is not recorded as a move", async () => {
     expect((await gvfx("data move --replace-everything")).status).toBe(1);
-    expect(moves(MOVES)).toHaveLength(2);
-    expect((await gvfx("data move status")).said).toContain(`Data move ${moves(MOVES)[0]}: finished`);
+    expect(listMoveIds(MOVES)).toHaveLength(2);
+    expect((await gvfx("data move status")).said).toContain(`Data move ${listMoveIds(MOVES)[0]}: finished`);
   }, 60_000);
 
   test("the same holds in each step of a cutover; interrupted during its rollback, it reports that no worker runs", async () => {
@@ -228,9 +228,9 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect(said).toContain("which matches the move's snapshot");
     expect((await gvfx("cutover status")).said).toMatch(/: rolled back[^]*to cut over again: .*\n$/);
     const { output } = await onLegacy('. backend/.env; echo "$CONVEX_URL"');
-    expect(isSource(output.trim(), moveSettings(environment))).toBe(true);
+    expect(isLegacyConvexUrl(output.trim(), moveSettings(environment))).toBe(true);
     expect(
-      (await gvfxData(["diff", join(MOVES, moves(MOVES)[0], "legacy.zip"), "--against", "legacy"], [0, 1])).said,
+      (await gvfxData(["diff", join(MOVES, listMoveIds(MOVES)[0], "legacy.zip"), "--against", "legacy"], [0, 1])).said,
     ).not.toMatch(/^ *\w*trades +[\d,]+ +[1-9]/m);
     expect(await lease()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
   }, 600_000);

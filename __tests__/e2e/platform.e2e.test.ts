@@ -5,14 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import tls from "node:tls";
 import { imageReference, IMAGE_ROLES } from "../../contracts/images";
-import { duplicateRuns, overlaps } from "../../lab/doubles/backend/count";
+import { findDuplicateRuns, findOverlaps } from "../../lab/doubles/backend/ingestion-faults";
 import { JOBS, jobsOf, type JobName } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { listSshEndpoints, writeSshLogin } from "../../scripts/systems/lab/ssh-login";
 import { LabSecrets } from "../../scripts/lab/secrets";
 import type { LeaseStatus } from "../../scripts/worker/assess";
-import type { GiveResult } from "../../scripts/worker/give";
+import type { HandoverResult } from "../../scripts/worker/handover";
 import { LAB_STACKS, OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { run } from "../../scripts/systems/run";
@@ -293,7 +293,7 @@ describeUnless(labMissing(), "the lab", () => {
       const before = (await running(JOBS.worker)).map(({ ID }) => ID);
       try {
         // No worker on the legacy host waits for the lease, so it stays free.
-        const given = await gvfxLease<GiveResult>("give", "legacy", "--timeout", "6s");
+        const given = await gvfxLease<HandoverResult>("give", "legacy", "--timeout", "6s");
         if (!("releasedAfterMs" in given)) process.stderr.write(`${JSON.stringify(given)}\n`);
         expect(given).toMatchObject({
           exit: 1,
@@ -312,7 +312,7 @@ describeUnless(labMissing(), "the lab", () => {
         expect(runs.length).toBeGreaterThan(0);
         expect(runs.filter((row) => Date.parse(row.last_tick_at ?? row.started_at) > quiet.getTime())).toEqual([]);
         // Only a check of the legacy host and the operator's confirmation show that no worker runs there.
-        expect(await gvfxLease<GiveResult>("give", "nomad", "--timeout", "30s")).toMatchObject({
+        expect(await gvfxLease<HandoverResult>("give", "nomad", "--timeout", "30s")).toMatchObject({
           exit: 1,
           outcome: "refused",
           why: "legacy-unproven",
@@ -322,7 +322,7 @@ describeUnless(labMissing(), "the lab", () => {
         // As before a cutover: one worker, which does not use the lease.
         expect(await status()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
         expect((await gvfxLab("status")).output).toMatch(/owner legacy; .*the legacy worker runs without it/);
-        expect(await gvfxLease<GiveResult>("give", "nomad", "--legacy-worker-stopped")).toMatchObject({
+        expect(await gvfxLease<HandoverResult>("give", "nomad", "--legacy-worker-stopped")).toMatchObject({
           exit: 1,
           outcome: "refused",
           why: "legacy-runs",
@@ -330,15 +330,15 @@ describeUnless(labMissing(), "the lab", () => {
       } finally {
         await onLegacy("scripts/stop-worker.sh");
         // A clean hand-over leaves no lock-delay to wait for.
-        const back = await gvfxLease<GiveResult>("give", "nomad", "--legacy-worker-stopped", "--timeout", "30s");
+        const back = await gvfxLease<HandoverResult>("give", "nomad", "--legacy-worker-stopped", "--timeout", "30s");
         expect(back).toMatchObject({ exit: 0, outcome: "given", from: "legacy" });
         expect("tookMs" in back && back.tookMs).toBeLessThan(5_000);
       }
       const again = new Date();
       await eventually(30, async () => expect((await runsSince(again)).length).toBeGreaterThanOrEqual(7));
       const runs = await runsSince(since);
-      expect(overlaps(runs)).toEqual([]);
-      expect(duplicateRuns(runs)).toEqual([]);
+      expect(findOverlaps(runs)).toEqual([]);
+      expect(findDuplicateRuns(runs)).toEqual([]);
       expect(new Set(runs.map((row) => row.instance)).size).toBe(2);
       // Only a Consul key changed: nothing was redeployed or restarted.
       expect((await running(JOBS.worker)).map(({ ID }) => ID)).toEqual(before);

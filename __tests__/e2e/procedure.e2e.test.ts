@@ -5,10 +5,10 @@
 import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
-import { duplicateRuns, gaps, overlaps, type Gap } from "../../lab/doubles/backend/count";
-import type { CutoverStatus } from "../../scripts/migration/cutover/text";
-import { moves, movesFolder } from "../../scripts/migration/data-move/journal";
-import { textResult } from "../../scripts/lab/load/tally";
+import { findDuplicateRuns, findGaps, findOverlaps, type Gap } from "../../lab/doubles/backend/ingestion-faults";
+import type { CutoverStatus } from "../../scripts/migration/cutover/format";
+import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
+import { formatLoadResult } from "../../scripts/lab/load/tally";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { loadMissing } from "./carried-rate";
@@ -121,7 +121,7 @@ async function load(): Promise<{ readonly end: () => Promise<Suffered> }> {
   return {
     end: async () => {
       const { api, frontend, lost, repeated } = await users.end();
-      says(`${textResult(api)}\n${textResult(frontend)}`);
+      says(`${formatLoadResult(api)}\n${formatLoadResult(frontend)}`);
       return { failed: api.failed + frontend.failed, lost, repeated };
     },
   };
@@ -134,7 +134,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
   beforeAll(async () => {
     before = { traffic: await key(traffic), sections: await key(sections) };
     // Undoes the move of an aborted run. Any other journal belongs to an earlier lab and does not apply.
-    if (moves(MOVES).length > 0) await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]);
+    if (listMoveIds(MOVES).length > 0) await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]);
     rmSync(MOVES, { recursive: true, force: true });
     await setKey(traffic, "legacy");
     await setKey(workerOwner, "legacy");
@@ -152,7 +152,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
     await setKey(traffic, "legacy");
     await setKey(workerOwner, "legacy");
     const undone =
-      moves(MOVES).length > 0 ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
+      listMoveIds(MOVES).length > 0 ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
     await startLegacy();
     await setKey(traffic, before.traffic);
     await setKey(sections, before.sections);
@@ -180,12 +180,12 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
         users = await under.end();
       }
       const runs = await runsSince(since);
-      rehearsal = { seconds, longGaps: gaps(runs, INGESTION_GAP_GOAL_MS) };
+      rehearsal = { seconds, longGaps: findGaps(runs, INGESTION_GAP_GOAL_MS) };
       says(
-        `rehearsal: ${seconds.toFixed(0)} s; ${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, longest gap ${Math.max(0, ...gaps(runs, 0).map(({ ms }) => ms))} ms`,
+        `rehearsal: ${seconds.toFixed(0)} s; ${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, longest gap ${Math.max(0, ...findGaps(runs, 0).map(({ ms }) => ms))} ms`,
       );
       expect(new Set(runs.map(({ instance }) => instance)).size).toBeGreaterThanOrEqual(4);
-      expect({ overlaps: overlaps(runs), duplicateRuns: duplicateRuns(runs) }).toEqual({
+      expect({ overlaps: findOverlaps(runs), duplicateRuns: findDuplicateRuns(runs) }).toEqual({
         overlaps: [],
         duplicateRuns: [],
       });
@@ -216,7 +216,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
       const { state, steps } = await status();
       expect([state, killed.length]).toEqual(["back", steps.length]);
       expect([await key(traffic), await key(workerOwner)]).toEqual(["legacy", "legacy"]);
-      expect({ users, overlaps: overlaps(await runsSince(since)) }).toEqual({ users: NOTHING_LOST, overlaps: [] });
+      expect({ users, overlaps: findOverlaps(await runsSince(since)) }).toEqual({ users: NOTHING_LOST, overlaps: [] });
     },
     A_WAY_MS,
   );
@@ -235,7 +235,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
       const { state, steps } = await status();
       expect([state, killed.length]).toEqual(["done", steps.length]);
       expect([await key(traffic), await key(sections), await key(workerOwner)]).toEqual(["nomad", "open", "nomad"]);
-      expect({ users, overlaps: overlaps(await runsSince(since)) }).toEqual({ users: NOTHING_LOST, overlaps: [] });
+      expect({ users, overlaps: findOverlaps(await runsSince(since)) }).toEqual({ users: NOTHING_LOST, overlaps: [] });
     },
     2 * A_WAY_MS,
   );

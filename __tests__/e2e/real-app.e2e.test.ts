@@ -6,14 +6,14 @@ import { kvPaths } from "../../contracts/kv";
 import { SECTIONS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { sectionsOptions } from "../../scripts/health/acceptance/options";
-import { runAcceptance } from "../../scripts/health/acceptance/result";
+import { runAcceptanceChecks } from "../../scripts/health/acceptance/result";
 import { sectionChecks } from "../../scripts/health/acceptance/sections";
-import { appSourceOf, builtImages } from "../../scripts/lab/app-source";
-import { FRONTEND_PROXY } from "../../scripts/systems/app/request";
+import { readAppSource, checkoutImageNames } from "../../scripts/lab/app-source";
+import { FRONTEND_PROXY_PREFIX } from "../../scripts/systems/app/request";
 import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
-import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { describeUnless } from "../systems/terraform/terraform";
 import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace, UP_OUTPUT } from "./lab-fixture";
 
@@ -28,9 +28,10 @@ const { markets } = environment;
  */
 const CHART_HISTORY = Duration.minutes(5_100);
 
-const source = appSourceOf(process.env);
+const source = readAppSource(process.env);
 const missing = (image: string) =>
-  labMissing() ?? (source && builtImages(source).includes(image) ? undefined : `GVFX_APP_SOURCE gives no ${image}`);
+  labMissing() ??
+  (source && checkoutImageNames(source).includes(image) ? undefined : `GVFX_APP_SOURCE gives no ${image}`);
 
 describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set"), "a lab with the app", () => {
   test("has every image on both nodes before it deploys a job", () => {
@@ -46,7 +47,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
   let before: string;
   beforeAll(async () => {
     before = (await askConsul(`${SWITCH}?raw`)).text;
-    if (!CHROMIUM) throw new Error("Chromium was not found. Fix: install it, or set CHROMIUM_PATH");
+    if (!CHROMIUM_EXECUTABLE) throw new Error("Chromium was not found. Fix: install it, or set CHROMIUM_PATH");
     browser = await launchChromium();
     await askConsul(SWITCH, { method: "PUT", body: "open" });
     // A new lab's worker is still ingesting its first candles.
@@ -85,7 +86,9 @@ describeUnless(missing("frontend"), "the real frontend", () => {
     await eventually(840, async () => {
       for (const pair of markets.crypto) {
         const query = new URLSearchParams({ pair, interval: "1m", end, limit: "1" });
-        const answer = await request(`${FRONTEND}${FRONTEND_PROXY}/bingx/market-data/candles?${query}`, { headers });
+        const answer = await request(`${FRONTEND}${FRONTEND_PROXY_PREFIX}/bingx/market-data/candles?${query}`, {
+          headers,
+        });
         expect({ pair, ...JSON.parse(answer.text) }).toEqual({ pair, data: [expect.anything()] });
       }
     });
@@ -122,7 +125,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
     const options = await sectionsOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
     const routes = sectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
-    const checked = await runAcceptance(routes, new AbortController().signal);
+    const checked = await runAcceptanceChecks(routes, new AbortController().signal);
     expect(checked.map(({ outcome }) => outcome.verdict)).toEqual(["pass", "fail"]);
   });
 });

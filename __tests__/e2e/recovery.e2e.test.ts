@@ -3,9 +3,9 @@
  * a lost machine.
  */
 import { Duration } from "../../contracts/units";
-import { runCell, wasSilent } from "../../scripts/drill/recovery/cell";
-import { openRecovery } from "../../scripts/drill/recovery/lab";
-import { quickCells } from "../../scripts/drill/recovery/table";
+import { runCell, isSilentOutage } from "../../scripts/drill/recovery/cell";
+import { openRecoveryLab } from "../../scripts/drill/recovery/lab";
+import { quickCells } from "../../scripts/drill/recovery/matrix";
 import { Engine } from "../../scripts/systems/docker";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
@@ -18,10 +18,10 @@ const cells = quickCells().filter(({ fault }) => process.env.GVFX_E2E === "all" 
 const say = (line: string): void => void process.stderr.write(`  ${line}\n`);
 
 describeUnless(labMissing(), "all comes back by itself", () => {
-  let opened: Awaited<ReturnType<typeof openRecovery>>;
+  let opened: Awaited<ReturnType<typeof openRecoveryLab>>;
   beforeAll(async () => {
     await gvfxLab("heal");
-    opened = await openRecovery(environment, lab, { signal: new AbortController().signal, say });
+    opened = await openRecoveryLab(environment, lab, { signal: new AbortController().signal, say });
   }, 180_000);
   afterAll(async () => {
     await opened?.close();
@@ -34,7 +34,7 @@ describeUnless(labMissing(), "all comes back by itself", () => {
       const result = await runCell(cell, opened.scene);
       say(JSON.stringify(result));
       expect(result).toMatchObject({ problems: [], twoWorkersMs: 0 });
-      expect(wasSilent(result)).toBe(false);
+      expect(isSilentOutage(result)).toBe(false);
       expect(result.wellAfterSeconds).toBeLessThanOrEqual(120);
     },
     CELL_TAKES.milliseconds,

@@ -6,7 +6,7 @@ import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import { startLoad } from "../../scripts/lab/load/generator";
-import { textResult, type LoadResult } from "../../scripts/lab/load/tally";
+import { formatLoadResult, type LoadResult } from "../../scripts/lab/load/tally";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { run } from "../../scripts/systems/run";
 import { OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
@@ -69,7 +69,7 @@ describeUnderLoad("a new version of the api, under load", () => {
       duplicates: unknown[];
     };
     process.stderr.write(
-      `${image}: apply ${failure ? "refused" : "done"} after ${seconds.toFixed(1)} s, replayed ${duplicates.length}\n${textResult(result)}\n`,
+      `${image}: apply ${failure ? "refused" : "done"} after ${seconds.toFixed(1)} s, replayed ${duplicates.length}\n${formatLoadResult(result)}\n`,
     );
     return { load: result, replayed: duplicates.length, seconds, failure };
   }

@@ -6,11 +6,11 @@ import { NOMAD_ROLES } from "../../contracts/identity";
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { request, Unreachable } from "../../scripts/systems/http";
-import { stackOutputs } from "../../scripts/systems/lab/credentials";
+import { readStackOutputs } from "../../scripts/systems/lab/credentials";
 import { run } from "../../scripts/systems/run";
 import { LAB_STACKS, OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
-import { ROTATABLE } from "../../scripts/keys/secrets/rotate";
+import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";
 import { synthesize } from "../../synth";
 import { describeUnderLoad } from "./carried-rate";
 import {
@@ -49,7 +49,7 @@ const DATA_PLANE = [
   "INSTANCE_SECRET",
   "BACKUP_KEY",
 ];
-const OTHERS = ROTATABLE.filter(({ field }) => ![...DATA_PLANE, "BINGX_API_KEY", "API_TOKEN"].includes(field));
+const OTHERS = ROTATABLE_SECRETS.filter(({ field }) => ![...DATA_PLANE, "BINGX_API_KEY", "API_TOKEN"].includes(field));
 
 const gvfx = (...args: string[]) => run(process.execPath, ["scripts/gvfx.mjs", ...args], { env: GVFX_LAB });
 /** Returns the serial and issuer of a node's certificate, and how many CAs the node trusts. */
@@ -101,7 +101,7 @@ async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
 }
 const holds = async (token: string): Promise<boolean> =>
   (await askNomad("/v1/acl/token/self", { headers: { "x-nomad-token": token } })).status === 200;
-const outputOf = (stack: string, name: string): string => String(stackOutputs(environment, stack)![name]!.value);
+const outputOf = (stack: string, name: string): string => String(readStackOutputs(environment, stack)![name]!.value);
 
 function quiet({ longestGapMs, leaderlessMs, smallestQuorum, ...measured }: Measured): void {
   expect(measured).toMatchObject(NOTHING_LOST);

@@ -3,7 +3,7 @@ import { containerName } from "../../constructs/lab/names";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { JOBS } from "../../contracts/services";
 import { nodeWithoutData } from "../../environments/schema";
-import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
+import { nodeLossRunbook } from "../../scripts/build/runbooks/node-loss";
 import { deployStack } from "../../scripts/deploy/deploy";
 import { Engine } from "../../scripts/systems/docker";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -30,7 +30,7 @@ export async function prepareMachines({ env }: Operator, names: readonly string[
 
 /** Steps 4 and 5 of "A node is lost", for machines that are lost for good. */
 export async function replaceMachines(operator: Operator, names: readonly string[]): Promise<void> {
-  const [, , , replace, check] = await operator.open(nodeLoss);
+  const [, , , replace, check] = await operator.open(nodeLossRunbook);
   const [, , purge, , , install, accept] = replace.actions!;
   const nodes = JSON.parse(await operator.run("nomad node status -json")) as { ID: string; Name: string }[];
   for (const { ID } of nodes.filter(({ Name }) => names.includes(Name)))

@@ -10,8 +10,8 @@ import { loadEnvironment } from "../../environments/load";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
 import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../scripts/build/runbooks/runbook";
-import { sshTo } from "../../scripts/build/runbooks/shell";
-import { labAccess, stackOutputs } from "../../scripts/systems/lab/credentials";
+import { sshCommandForServer } from "../../scripts/build/runbooks/shell";
+import { readLabAccess, readStackOutputs } from "../../scripts/systems/lab/credentials";
 import { writeSshLogin } from "../../scripts/systems/lab/ssh-login";
 import { run } from "../../scripts/systems/run";
 
@@ -58,7 +58,7 @@ export class Operator {
     await this.source(block);
     // The lab's `open --env` also exports management tokens, which the page must have replaced.
     const named = /NOMAD_TOKEN=.* -raw ([\w-]+)/.exec(block)![1];
-    expect(this.variables.NOMAD_TOKEN).toBe(stackOutputs(this.env, "foundation")![named]!.value);
+    expect(this.variables.NOMAD_TOKEN).toBe(readStackOutputs(this.env, "foundation")![named]!.value);
   }
 
   /** Runs shell commands, and keeps what they export. */
@@ -135,10 +135,10 @@ export class Operator {
   /** Runs a command on a pseudo-terminal, and answers its prompts. */
   private async execute(template: string, { values = {}, on, unsealKey, passphrase }: RunOptions) {
     const typed = Object.entries(values).reduce((text, [name, value]) => text.replaceAll(name, value), template);
-    const command = on ? `${sshTo(this.env, on)} ${quoted(typed)}` : typed;
+    const command = on ? `${sshCommandForServer(this.env, on)} ${quoted(typed)}` : typed;
     // Stands in for the operator's SSH agent and known_hosts.
-    const isUp = stackOutputs(this.env, "lab") !== undefined;
-    const login = isUp ? writeSshLogin(this.env, this.env.lab!, labAccess(this.env)).map(quoted).join(" ") : "";
+    const isUp = readStackOutputs(this.env, "lab") !== undefined;
+    const login = isUp ? writeSshLogin(this.env, this.env.lab!, readLabAccess(this.env)).map(quoted).join(" ") : "";
     const line = `ssh() { command ssh -o ConnectTimeout=10 ${login} "$@"; }; stty cols 200; ${command}`;
     const began = Date.now();
     const child = spawn("script", ["-qec", line, "/dev/null"], { env: this.variables });

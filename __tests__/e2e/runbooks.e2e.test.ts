@@ -2,10 +2,10 @@
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { nodeWithoutData } from "../../environments/schema";
-import { nodeLoss } from "../../scripts/build/runbooks/node-loss";
-import { quorumLoss } from "../../scripts/build/runbooks/quorum-loss";
-import { sshTo } from "../../scripts/build/runbooks/shell";
-import { vaultSealed } from "../../scripts/build/runbooks/vault-sealed";
+import { nodeLossRunbook } from "../../scripts/build/runbooks/node-loss";
+import { quorumLossRunbook } from "../../scripts/build/runbooks/quorum-loss";
+import { sshCommandForServer } from "../../scripts/build/runbooks/shell";
+import { vaultSealedRunbook } from "../../scripts/build/runbooks/vault-sealed";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/terraform";
 import { backup } from "./backups";
@@ -82,7 +82,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     expect(keys).toHaveLength(3);
     await writeVault("sys/seal");
     const operator = new Operator(LAB);
-    const [find, unseal, check] = await operator.open(vaultSealed);
+    const [find, unseal, check] = await operator.open(vaultSealedRunbook);
     try {
       expect(await operator.runAll(find.look, { accept: [2] })).toMatch(/Sealed +true/);
       await operator.run(`${GVFX} lease status`);
@@ -105,7 +105,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     const stopped = [otherNode, "witness"];
     for (const name of stopped) await inMachine(name, "systemctl", "stop", "nomad");
     const operator = new Operator(LAB);
-    const [find, elect, , check] = await operator.open(quorumLoss);
+    const [find, elect, , check] = await operator.open(quorumLossRunbook);
     expect((await operator.runAll(find.look, { accept: [0, 3] })).match(/^active$/gm)).toHaveLength(1);
     await eventually(60, async () =>
       expect(await operator.runAll(elect.look, { accept: [0, 1] })).toContain("No cluster leader"),
@@ -118,7 +118,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
 
   test("a node is lost with the worker, and returns", async () => {
     const operator = new Operator(LAB);
-    const [find, worker, served, returns, check] = await operator.open(nodeLoss);
+    const [find, worker, served, returns, check] = await operator.open(nodeLossRunbook);
     await moveWorkerOffDataNode(operator);
     await gvfxLab("break", "kill", otherNode);
     try {
@@ -141,7 +141,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
 
   test("a node is lost while its worker is being replaced", async () => {
     const operator = new Operator(LAB);
-    const [find, worker, , returns] = await operator.open(nodeLoss);
+    const [find, worker, , returns] = await operator.open(nodeLossRunbook);
     await moveWorkerOffDataNode(operator);
     // A drain migrates an allocation only once its health is known.
     await eventually(60, async () =>
@@ -168,7 +168,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     const lost = [otherNode, "witness"];
     await gvfxLab("break", "kill", ...lost);
     const operator = new Operator(LAB);
-    const [find, , recover, check] = await operator.open(quorumLoss);
+    const [find, , recover, check] = await operator.open(quorumLossRunbook);
     expect((await operator.runAll(find.look, { accept: [0, 255] })).match(/^active$/gm)).toHaveLength(1);
     await operator.follow(recover.actions![1], { on: dataNode.name, values: { ADDRESS: dataNode.tailnetAddress } });
     expect(await operator.awaitChecks(recover.look, 90)).toContain(JOBS.postgres);
@@ -198,7 +198,9 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.follow(install);
     const [folder] = /\/srv\/gvfx\/gvfx-restore-[\w-]+/.exec(await operator.follow(fetch))!;
     const FILE = ".gvfx/lab/nomad.snap";
-    await operator.run(`${sshTo(operator.env, "server-2")} cat ${folder}${/<folder>([^`]+)/.exec(fetch)![1]} >${FILE}`);
+    await operator.run(
+      `${sshCommandForServer(operator.env, "server-2")} cat ${folder}${/<folder>([^`]+)/.exec(fetch)![1]} >${FILE}`,
+    );
     await operator.follow(restore, { values: { FILE } });
     for (const { Name } of old) await operator.follow(restart, { on: Name });
     await operator.awaitChecks(["nomad node status"], 60);

@@ -4,9 +4,9 @@
  */
 import { Duration } from "../../contracts/units";
 import { CASES } from "../../scripts/drill/cases";
-import { outcome } from "../../scripts/drill/drill";
-import { openLabScene, type OpenedScene } from "../../scripts/drill/lab-scene";
-import { passed, type CaseRun } from "../../scripts/drill/result";
+import { formatRunOutcome } from "../../scripts/drill/drill";
+import { openDrillLab, type OpenedDrillLab } from "../../scripts/drill/local-lab";
+import { hasRunPassed, type CaseRun } from "../../scripts/drill/result";
 import { runCase } from "../../scripts/drill/run-case";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
@@ -18,12 +18,12 @@ const CASE_TAKES = Duration.minutes(8);
 const says = (line: string) => process.stderr.write(`${line}\n`);
 
 describeUnless(labMissing(), "the worker is one", () => {
-  let opened: OpenedScene;
+  let opened: OpenedDrillLab;
   const runs: CaseRun[] = [];
 
   beforeAll(async () => {
     await gvfxLab("heal");
-    opened = await openLabScene(environment, lab, { signal: new AbortController().signal, say: says });
+    opened = await openDrillLab(environment, lab, { signal: new AbortController().signal, say: says });
   }, 180_000);
   afterAll(async () => {
     await opened?.close();
@@ -41,10 +41,10 @@ describeUnless(labMissing(), "the worker is one", () => {
         startedAt: new Date().toISOString(),
       });
       runs.push(run);
-      says(`${drillCase.id}: ${outcome(run)}`);
+      says(`${drillCase.id}: ${formatRunOutcome(run)}`);
       expect(run.error).toBeNull();
       expect(run.expectations.filter(({ held }) => !held)).toEqual([]);
-      expect(passed(run)).toBe(true);
+      expect(hasRunPassed(run)).toBe(true);
     },
     CASE_TAKES.milliseconds,
   );

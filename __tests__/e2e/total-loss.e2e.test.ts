@@ -6,13 +6,13 @@ import { existsSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
-import { laptopLost } from "../../scripts/build/runbooks/laptop-lost";
+import { laptopLostRunbook } from "../../scripts/build/runbooks/laptop-lost";
 import { listParagraphs, listSteps } from "../../scripts/build/runbooks/runbook";
-import { secretStoreLost } from "../../scripts/build/runbooks/secret-store-lost";
-import { totalLoss } from "../../scripts/build/runbooks/total-loss";
+import { secretStoreLostRunbook } from "../../scripts/build/runbooks/secret-store-lost";
+import { totalLossRunbook } from "../../scripts/build/runbooks/total-loss";
 import { deployStack } from "../../scripts/deploy/deploy";
 import { readSecrets } from "../../scripts/keys/kit/secrets";
-import { appSources } from "../../scripts/lab/app-source";
+import { sourceImagesByRole } from "../../scripts/lab/app-source";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { connect } from "../../scripts/systems/connect";
@@ -106,7 +106,7 @@ describeUnless(labMissing(), "total loss", () => {
   step("the laptop is lost: a fresh clone takes over with the kit", 8, async () => {
     await useClone("second");
     const operator = new Operator(LAB);
-    const [restore, compare] = listSteps(laptopLost(operator.env, GVFX));
+    const [restore, compare] = listSteps(laptopLostRunbook(operator.env, GVFX));
     await operator.act(restore, withKit("first"));
     expect(await operator.runAll(restore.look, withKit("first"))).not.toContain("written");
     // Stands in for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
@@ -123,7 +123,7 @@ describeUnless(labMissing(), "total loss", () => {
     await useClone("second");
     const operator = new Operator(LAB);
     const secrets = await storedSecrets();
-    const runbook = secretStoreLost(operator.env, GVFX);
+    const runbook = secretStoreLostRunbook(operator.env, GVFX);
     const [find, restore, check] = listSteps(runbook);
     await prepareMachines(operator, ["openbao"]);
     await operator.act(find);
@@ -163,7 +163,7 @@ describeUnless(labMissing(), "total loss", () => {
   });
 
   describe("rebuild", () => {
-    const [files, cluster, secrets, data, app, resume, verify] = listSteps(totalLoss(environment, GVFX));
+    const [files, cluster, secrets, data, app, resume, verify] = listSteps(totalLossRunbook(environment, GVFX));
     const kits = withKit("second", "third");
     let began = Date.now();
 
@@ -180,7 +180,7 @@ describeUnless(labMissing(), "total loss", () => {
       const operator = new Operator(REBUILT);
       await operator.act(files, kits);
       // Stands in for the operator who prepares machines, Consul, Vault and a registry.
-      const registry = new LabRegistry(operator.env, lab, appSources(lab, undefined));
+      const registry = new LabRegistry(operator.env, lab, sourceImagesByRole(lab, undefined));
       const lock = registry.lock();
       await synthesizeLab(REBUILT);
       await deployStack(operator.env, "lab", { terraform: new Terraform(operator.env), say: () => undefined });

@@ -1,5 +1,5 @@
 /** Measures the effect of a cluster operation on users, the servers' quorum and the worker. */
-import { gaps, overlaps } from "../../lab/doubles/backend/count";
+import { findGaps, findOverlaps } from "../../lab/doubles/backend/ingestion-faults";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import { startLoad } from "../../scripts/lab/load/generator";
@@ -104,8 +104,8 @@ export async function underLoad(what: string, work: () => Promise<unknown>): Pro
     lost,
     repeated,
     ...(await quorum),
-    overlaps: overlaps(runs).length,
-    longestGapMs: Math.max(0, ...gaps(runs, 0).map(({ ms }) => ms)),
+    overlaps: findOverlaps(runs).length,
+    longestGapMs: Math.max(0, ...findGaps(runs, 0).map(({ ms }) => ms)),
   };
   const { failed } = measured;
   process.stderr.write(

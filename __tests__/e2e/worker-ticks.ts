@@ -1,9 +1,9 @@
 /** Records when each worker ran, on Nomad and on the legacy host, from the ticks that the worker's double writes. */
 import { pollUntil } from "../../scripts/command/poll";
-import { overlapsOf } from "../../scripts/drill/analysis-intervals";
+import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { DrillClock } from "../../scripts/drill/clock";
-import type { Stretch } from "../../scripts/drill/result";
-import { readTicks, stretchesOf } from "../../scripts/drill/analysis-ticks";
+import type { RunningInterval } from "../../scripts/drill/result";
+import { parseTicks, groupTicksIntoIntervals } from "../../scripts/drill/analysis-ticks";
 import { TickReader } from "../../scripts/drill/tick-reader";
 import { TickRecord } from "../../scripts/drill/tick-record";
 import { Engine } from "../../scripts/systems/docker";
@@ -14,7 +14,7 @@ import { environment, inMachine, lab, onLegacy } from "./lab-fixture";
 const LEGACY_FOLDER = "/var/tmp";
 const TICKS_WITHIN_MS = 180_000;
 
-export const sideOf = ({ node }: Stretch): Side => (node === "legacy" ? "legacy" : "nomad");
+export const sideOf = ({ node }: RunningInterval): Side => (node === "legacy" ? "legacy" : "nomad");
 
 /** Restarts the legacy worker with ticks, which the double writes by default only under Nomad. */
 export async function enableLegacyTicks(): Promise<void> {
@@ -51,15 +51,15 @@ export class WorkerTicks {
    * @param down a node that is powered off; its ticks were streamed while it ran
    * @throws Error when another node's ticks cannot be read
    */
-  async read(down?: string): Promise<Stretch[]> {
-    await Promise.all(this.readers.filter(({ node }) => node !== down).map(({ reader }) => reader.caughtUp()));
+  async read(down?: string): Promise<RunningInterval[]> {
+    await Promise.all(this.readers.filter(({ node }) => node !== down).map(({ reader }) => reader.waitUntilCaughtUp()));
     this.record.checkReadable();
     const files = [LEGACY_FOLDER, "-maxdepth", "1", "-name", "ticks.*.log"];
     const { output } = await inMachine("legacy", "find", ...files, "-exec", "cat", "{}", "+");
-    const { ticks, unreadable } = readTicks(output);
+    const { ticks, unreadable } = parseTicks(output);
     // The running worker may be in the middle of a line.
     expect(unreadable.slice(1)).toEqual([]);
-    return [...this.record.stretches(0, Infinity), ...stretchesOf("plain", "legacy", ticks)].sort(
+    return [...this.record.stretches(0, Infinity), ...groupTicksIntoIntervals("plain", "legacy", ticks)].sort(
       (a, b) => a.from - b.from,
     );
   }
@@ -73,7 +73,7 @@ export class WorkerTicks {
       (all) => all.some(({ to }) => to > since + 1_000),
       { ms: TICKS_WITHIN_MS, everyMs: 2_000 },
     );
-    expect(overlapsOf(stretches)).toEqual([]);
+    expect(findOverlaps(stretches)).toEqual([]);
     const workers = new Map(stretches.filter(({ to }) => to > since).map((it) => [it.instance, sideOf(it)]));
     expect([...workers.values()]).toEqual([side]);
   }
@@ -92,7 +92,7 @@ export async function expectOneWorkerDuring(work: () => Promise<void>, down?: st
     await work();
     const stretches = (await ticks.read(down)).filter(({ to }) => to > since);
     expect(stretches).not.toEqual([]);
-    expect(overlapsOf(stretches)).toEqual([]);
+    expect(findOverlaps(stretches)).toEqual([]);
   } finally {
     await ticks.close();
   }

@@ -1,10 +1,14 @@
-import { documentationValues, filledIn, leadsNowhere } from "../../environments/documentation";
+import {
+  findPlaceholders,
+  requireNoClusterPlaceholders,
+  hasClusterPlaceholders,
+} from "../../environments/placeholders";
 import { production } from "../../environments/example";
 import { lab } from "../../environments/lab";
 import { problem } from "../command/problem";
 import { somebodys } from "./somebody";
 
-const paths = (environment: object): string[] => documentationValues(environment).map(({ path }) => path);
+const paths = (environment: object): string[] => findPlaceholders(environment).map(({ path }) => path);
 
 test("finds every placeholder for an operator's own value, and no generic value", () => {
   const found = paths(production);
@@ -47,12 +51,12 @@ test("an address that equals the example's by chance counts as the operator's, o
 test("placeholders in other sections block no command that contacts the cluster", () => {
   const later = { ...somebodys(production), alerts: production.alerts };
   expect(paths(later)).toEqual(["alerts.destination", "alerts.deadManUrl"]);
-  expect(leadsNowhere(documentationValues(later))).toBe(false);
-  expect(filledIn(later, "environments/production.ts")).toBe(later);
+  expect(hasClusterPlaceholders(findPlaceholders(later))).toBe(false);
+  expect(requireNoClusterPlaceholders(later, "environments/production.ts")).toBe(later);
 });
 
 test("an unedited example is refused, with every value to fill in", () => {
-  expect(() => filledIn(production, "environments/production.ts")).toThrow(
+  expect(() => requireNoClusterPlaceholders(production, "environments/production.ts")).toThrow(
     problem("worked-example", { file: "environments/production.ts", paths: paths(production) }),
   );
 });

@@ -3,7 +3,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lab } from "../../environments/lab";
-import { loadEnvironment, selectorOf } from "../../environments/load";
+import { loadEnvironment, environmentSelector } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { expectRefused } from "./refused";
 
@@ -62,7 +62,7 @@ test.each<[string, string, string | Buffer]>([
     backend: { folder: "../state" },
     nomad: { rotationFile: "../eu.rotation.json", authorityFile: "../eu.ca.pem" },
   });
-  expect(selectorOf("eu")).toBe(file);
+  expect(environmentSelector("eu")).toBe(file);
 });
 
 test("from another folder, the same state is found", () => {

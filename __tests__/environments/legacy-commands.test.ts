@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { LEGACY_PID_FILES, legacyCommands } from "../../environments/schema/legacy-commands";
-import { leaseCommands } from "../../scripts/worker/lease-access";
+import { leaseCommandHints } from "../../scripts/worker/lease-access";
 
 const commands = legacyCommands(3000);
 let folder: string;
@@ -88,6 +88,6 @@ test("the suggested ssh command starts the worker there, with the login shell's 
   rmSync(join(folder, "bin/bun"));
   write(".bash_profile", 'PATH="$HOME/tools:$PATH"\n');
   write("bin/ssh", '#!/bin/sh\n# A double of ssh.\nshift 3\ncd / && exec sh -c "$*"\n');
-  run(leaseCommands(env).startLegacy, { SHELL: "bash" });
+  run(leaseCommandHints(env).startLegacy, { SHELL: "bash" });
   expect(await awaitLog("backend-jobs.log")).toBe(`http://convex run ${folder}/backend/src/jobs/worker.ts\n`);
 });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { production as example } from "../../environments/example";
 import { readEnvironmentFile } from "../../environments/from-file";
-import { fileOf, loadEnvironment, production, selectorOf } from "../../environments/load";
+import { environmentFilePath, loadEnvironment, production, environmentSelector } from "../../environments/load";
 import { isShippedExample } from "../../environments/shipped";
 import { problem } from "../command/problem";
 import formerFiles from "./releases/6530c7e.json";
@@ -29,7 +29,7 @@ test("its name selects it, and so does its path", () => {
   write("asia", "asia");
   for (const selector of ["asia", "./gvfx.asia.ts", join(folder, "gvfx.asia.ts")]) {
     expect(loadEnvironment(selector)).toMatchObject({ name: "asia", backend: { folder: ".gvfx/state/asia" } });
-    expect([selectorOf("asia"), fileOf("asia")]).toEqual(["asia", "gvfx.asia.ts"]);
+    expect([environmentSelector("asia"), environmentFilePath("asia")]).toEqual(["asia", "gvfx.asia.ts"]);
   }
 });
 

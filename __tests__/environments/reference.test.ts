@@ -1,11 +1,16 @@
 import { join } from "node:path";
 import { environmentRows } from "../../scripts/build/docs/reference-environment";
-import { commentsOf, membersKey, schemaComments, type Comments } from "../../scripts/build/docs/schema-comments";
+import {
+  findFieldComments,
+  membersKey,
+  readSchemaComments,
+  type SchemaComments,
+} from "../../scripts/build/docs/schema-comments";
 
-const comments = schemaComments(join(__dirname, "..", ".."));
+const comments = readSchemaComments(join(__dirname, "..", ".."));
 const rows = environmentRows(comments);
 
-const incomplete = (from: Comments): string[] =>
+const incomplete = (from: SchemaComments): string[] =>
   environmentRows(from)
     .filter((row) => !/\w.*\.$/.test(row.description) || !/^(required|none|`.+`|\[.+\))$/.test(row.default))
     .map(({ path }) => path);
@@ -21,7 +26,7 @@ test("a field without a comment is reported", () => {
 });
 
 test("an object does not get the comments of another whose fields it contains", () => {
-  expect(commentsOf(comments, ["port", "keep", "other"])).toEqual({});
+  expect(findFieldComments(comments, ["port", "keep", "other"])).toEqual({});
 });
 
 test("a field without a default value explains what omitting it does", () => {

@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { allowedOrigins } from "../../constructs/gateway/origins";
 import { API_WRITES } from "../../contracts/http-writes";
 import { HALTED_STATUS } from "../../contracts/trading";
-import { readGatewayTrading } from "../../scripts/systems/app/gateway";
+import { readGatewayTradingState } from "../../scripts/systems/app/gateway";
 import { request } from "../../scripts/systems/http";
 import { environment } from "../jobs/worked-example";
 import { BackendDouble } from "./backend-double";
@@ -33,7 +33,7 @@ describeWithHaproxy("the gateway's protections", () => {
   let gateway: LiveGateway;
   const switchTo = async (trading: "halted" | "open", traffic = "nomad") => {
     gateway.writeSwitches(traffic, "open", trading);
-    await until(async () => (await readGatewayTrading(gateway.api)).trading === trading, `trading is ${trading}`);
+    await until(async () => (await readGatewayTradingState(gateway.api)).trading === trading, `trading is ${trading}`);
     backend.received.length = 0;
   };
 
@@ -113,7 +113,7 @@ describeWithHaproxy("the gateway's protections", () => {
 
   test("counts an order until its response, and no other request", async () => {
     await switchTo("open");
-    const inFlight = async () => (await readGatewayTrading(gateway.api)).inFlight;
+    const inFlight = async () => (await readGatewayTradingState(gateway.api)).inFlight;
     const requests = [send(gateway.frontend, "POST /held/agent/enable"), send(gateway.api, "POST /held/news/ingest")];
     await until(() => backend.held.length === 2, "both requests reach the backend");
     await switchTo("halted");

@@ -2,7 +2,7 @@ import { request } from "node:http";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { switchesTemplate, SWITCH_SKEW } from "../../constructs/gateway/switches";
-import { formatRecord, parseRecord } from "../../runtime/guardian/halt-record";
+import { formatHaltRecord, parseHaltRecord } from "../../runtime/guardian/halt-record";
 import { BackendDouble } from "./backend-double";
 import { DnsDouble } from "./dns-double";
 import { describeWithHaproxy, type GatewayOptions, LiveGateway, text, until } from "./live-gateway";
@@ -16,13 +16,13 @@ test("without a key, legacy serves and sections are closed", () => {
 
 test.each([
   ["", false],
-  [formatRecord({ since: "T", reason: "x", resumedAt: "U", state: "resumed" }), false],
-  [formatRecord({ state: "halted", since: "T", reason: '{"state":"resumed"' }), true],
+  [formatHaltRecord({ since: "T", reason: "x", resumedAt: "U", state: "resumed" }), false],
+  [formatHaltRecord({ state: "halted", since: "T", reason: '{"state":"resumed"' }), true],
   ["stop", true],
   ['{ "state": "resumed" }', true],
 ])("the template and the CLI agree on whether the value %j halts", (value, halts) => {
   const pattern = JSON.parse(/regexMatch (".*") }}open/.exec(switchesTemplate("gvfx"))![1]);
-  expect([!new RegExp(pattern).test(value), parseRecord(value)?.state === "halted"]).toEqual([halts, halts]);
+  expect([!new RegExp(pattern).test(value), parseHaltRecord(value)?.state === "halted"]).toEqual([halts, halts]);
 });
 
 /** Sends a GET with the path as written, and returns the status. `fetch` would normalize dots and slashes. */

@@ -1,7 +1,7 @@
 /** Alert formats and the delivery queue. The destination is a double. */
 import { createServer, type AddressInfo } from "node:net";
-import { Alerts } from "../../runtime/guardian/alerts";
-import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/guardian/destination";
+import { AlertQueue } from "../../runtime/guardian/alerts";
+import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/guardian/alert-destination";
 import { checkEndpoint } from "../../runtime/guardian/probes";
 import { double, type Double } from "./doubles";
 
@@ -153,7 +153,7 @@ describe("a rejected delivery", () => {
 
 describe("the queue", () => {
   let server: Double;
-  let alerts: Alerts;
+  let alerts: AlertQueue;
   let received: string[];
   let respond: (summary: string) => number;
   beforeEach(async () => {
@@ -164,7 +164,11 @@ describe("the queue", () => {
       if (status === 200) received.push(kind === "rejected" ? kind : summary);
       return { status };
     });
-    alerts = new Alerts({ destination: server.url, deadManIntervalMs: 0 }, {}, { now: () => 0, log: () => undefined });
+    alerts = new AlertQueue(
+      { destination: server.url, deadManIntervalMs: 0 },
+      {},
+      { now: () => 0, log: () => undefined },
+    );
     for (const summary of ["first", "second"]) alerts.send({ ...ALERT, summary });
   });
   afterEach(() => server.close());

@@ -1,23 +1,23 @@
 /** Tests the guardian's monitoring of the backup stream's report, against a double of Nomad's variables. */
-import { StreamWatch } from "../../runtime/guardian/backup-stream";
+import { BackupStreamMonitor } from "../../runtime/guardian/backup-stream-monitor";
 import { double, NomadVariables, type Double } from "./doubles";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
 const SETTINGS = { job: "gvfx-backup-stream", variable: "gvfx/backup/stream", maxLagMs: 120_000, namespace: "gvfx" };
-const at = (seconds: number): string => new Date(START + seconds * 1_000).toISOString();
+const isoTimeAt = (seconds: number): string => new Date(START + seconds * 1_000).toISOString();
 
 let now: number;
 let explained: boolean;
 let nomad: NomadVariables;
 let server: Double;
 let alerts: [second: number, severity: string][];
-let watch: StreamWatch;
+let watch: BackupStreamMonitor;
 
 beforeEach(async () => {
   [now, explained, alerts] = [0, false, []];
   nomad = new NomadVariables();
   server = await double(nomad.answer);
-  watch = new StreamWatch(
+  watch = new BackupStreamMonitor(
     SETTINGS,
     { address: server.url, token: "nomad-token" },
     { now: () => START + now * 1_000, log: () => undefined },
@@ -27,18 +27,18 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-const report = (reported: number, until: number, more: Record<string, string> = { base: "r1" }): unknown =>
-  nomad.entries.set(SETTINGS.variable, { reportedAt: at(reported), until: at(until), ...more });
+const storeReport = (reported: number, until: number, more: Record<string, string> = { base: "r1" }): unknown =>
+  nomad.entries.set(SETTINGS.variable, { reportedAt: isoTimeAt(reported), until: isoTimeAt(until), ...more });
 
-async function lookAt(...seconds: number[]): Promise<void> {
-  for (now of seconds) await watch.look();
+async function checkAt(...seconds: number[]): Promise<void> {
+  for (now of seconds) await watch.check();
 }
 
 test("a stale report pages after maxLag, again after an hour, and resolves", async () => {
-  report(10, 8);
-  await lookAt(10, 130, 131, 500, 3_731);
-  report(3_740, 3_738);
-  await lookAt(3_745, 3_760);
+  storeReport(10, 8);
+  await checkAt(10, 130, 131, 500, 3_731);
+  storeReport(3_740, 3_738);
+  await checkAt(3_745, 3_760);
   expect(alerts).toEqual([
     [131, "critical"],
     [3_731, "critical"],
@@ -51,32 +51,32 @@ test.each([
   ["cannot be read", true],
 ])("a report that %s pages too", async (_, outage) => {
   nomad.outage = outage;
-  await lookAt(0, 120, 121);
+  await checkAt(0, 120, 121);
   expect(alerts).toEqual([[121, "critical"]]);
 });
 
 test("does not page for a lag in a fresh report, which the stream's job pages for itself", async () => {
-  report(600, 0);
-  await lookAt(605);
+  storeReport(600, 0);
+  await checkAt(605);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[], 600]);
 });
 
 test("missing reports during an outage or a declared downtime do not page, and the job gets the full limit afterwards", async () => {
-  report(0, 0);
+  storeReport(0, 0);
   explained = true;
-  await lookAt(200, 900);
+  await checkAt(200, 900);
   explained = false;
-  await lookAt(910, 1_020, 1_021);
+  await checkAt(910, 1_020, 1_021);
   expect(alerts).toEqual([[1_021, "critical"]]);
 });
 
 test("the lag is measured at the report's time, grows once the report is stale, and requires a base backup", async () => {
-  report(10, 8);
-  await lookAt(30);
+  storeReport(10, 8);
+  await checkAt(30);
   expect(watch.gauges()).toEqual({ lag_seconds: 2, max_lag_seconds: 120 });
-  await lookAt(108);
+  await checkAt(108);
   expect(watch.gauges().lag_seconds).toBe(100);
-  report(110, 108, {});
-  await lookAt(110);
+  storeReport(110, 108, {});
+  await checkAt(110);
   expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
 });

@@ -1,6 +1,6 @@
 /** Tests the guardian's alerts for late, recovered and missing backups, and its backup metrics. */
-import { BackupWatch } from "../../runtime/guardian/backup";
-import { metricsText } from "../../runtime/guardian/metrics";
+import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
+import { formatMetrics } from "../../runtime/guardian/metrics";
 import { double, NomadVariables, type Double } from "./doubles";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
@@ -12,48 +12,48 @@ describe("backup monitoring", () => {
   let now = START;
   let nomad: NomadVariables;
   let server: Double;
-  let said: { severity: string; summary: string; facts: Record<string, string | number> }[];
+  let alerts: { severity: string; summary: string; facts: Record<string, string | number> }[];
   let log: string[];
 
   beforeEach(async () => {
     now = START;
     nomad = new NomadVariables();
     server = await double(nomad.answer);
-    said = [];
+    alerts = [];
     log = [];
   });
   afterEach(() => server.close());
 
-  const watch = (settings = {}) =>
-    new BackupWatch(
+  const createMonitor = (settings = {}) =>
+    new BackupMonitor(
       { ...SETTINGS, ...settings, namespace: "staging" },
       { address: server.url, token: "nomad-token" },
       { now: () => now, log: (_level, message) => log.push(message) },
-      (severity, summary, facts) => said.push({ severity, summary, facts }),
+      (severity, summary, facts) => alerts.push({ severity, summary, facts }),
     );
   const backup = (items: Record<string, string>) => nomad.entries.set(SETTINGS.variable, items);
-  const after = async (minutes: number, looking: { look(): Promise<void> }) => {
+  const checkAtMinute = async (minutes: number, monitor: { check(): Promise<void> }) => {
     now = START + minutes * MINUTE;
-    await looking.look();
+    await monitor.check();
   };
 
   test("planted: a late backup alerts, alerts again after an hour, and resolves", async () => {
-    const looking = watch();
+    const monitor = createMonitor();
     backup({ recoveryPoint: at(0), lastSuccess: at(1), snapshot: "6a1f" });
-    for (const minutes of [1, 39, 40]) await after(minutes, looking);
-    expect(said).toEqual([]);
-    for (const minutes of [41, 42, 100, 102]) await after(minutes, looking);
-    expect(said.map(({ severity, summary }) => [severity, summary.split(":")[0]])).toEqual([
+    for (const minutes of [1, 39, 40]) await checkAtMinute(minutes, monitor);
+    expect(alerts).toEqual([]);
+    for (const minutes of [41, 42, 100, 102]) await checkAtMinute(minutes, monitor);
+    expect(alerts.map(({ severity, summary }) => [severity, summary.split(":")[0]])).toEqual([
       ["critical", "the newest backup is 41 min old, over the limit of 40 min"],
       ["critical", "the newest backup is 102 min old, over the limit of 40 min"],
     ]);
-    expect(said[0]).toMatchObject({
+    expect(alerts[0]).toMatchObject({
       summary: expect.stringContaining("nomad job status -namespace staging gvfx-backup"),
       facts: { snapshot: "6a1f" },
     });
     backup({ recoveryPoint: at(105), lastSuccess: at(106) });
-    await after(107, looking);
-    expect(said.slice(2)).toEqual([
+    await checkAtMinute(107, monitor);
+    expect(alerts.slice(2)).toEqual([
       expect.objectContaining({ severity: "info", summary: "Resolved: the newest backup is 2 min old" }),
     ]);
     expect(
@@ -70,40 +70,40 @@ describe("backup monitoring", () => {
       lastFailure: at(-5),
       failure: "database: the disk is full",
     });
-    await after(0, watch());
-    expect(said[0].summary).toContain("The last run failed: database: the disk is full.");
+    await checkAtMinute(0, createMonitor());
+    expect(alerts[0].summary).toContain("The last run failed: database: the disk is full.");
   });
 
   test("a platform without any backup alerts after a grace period", async () => {
-    const looking = watch();
-    await after(0, looking);
-    await after(40, looking);
-    expect(said).toEqual([]);
-    await after(41, looking);
-    expect(said).toEqual([
+    const monitor = createMonitor();
+    await checkAtMinute(0, monitor);
+    await checkAtMinute(40, monitor);
+    expect(alerts).toEqual([]);
+    await checkAtMinute(41, monitor);
+    expect(alerts).toEqual([
       expect.objectContaining({ severity: "critical", summary: expect.stringContaining("there is no backup yet") }),
     ]);
   });
 
   test("while Nomad is unreachable, the last status read keeps aging", async () => {
-    const looking = watch();
+    const monitor = createMonitor();
     backup({ recoveryPoint: at(0), lastSuccess: at(1) });
-    await after(1, looking);
+    await checkAtMinute(1, monitor);
     nomad.outage = true;
-    await after(39, looking);
-    expect([said, log]).toEqual([
+    await checkAtMinute(39, monitor);
+    expect([alerts, log]).toEqual([
       [],
       [expect.stringContaining("the backup's status cannot be read: GET of gvfx/backup/status answered 500")],
     ]);
-    await after(41, looking);
-    expect(said).toHaveLength(1);
-    expect(looking.gauges().age_seconds).toBe(41 * 60);
+    await checkAtMinute(41, monitor);
+    expect(alerts).toHaveLength(1);
+    expect(monitor.gauges().age_seconds).toBe(41 * 60);
   });
 
   test("a late off-site copy alerts even if the local backup is fresh", async () => {
     backup({ recoveryPoint: at(0), lastSuccess: at(1), copied: at(-100), warning: "no off-site copy in S3: refused" });
-    await after(2, watch({ copies: true }));
-    expect(said).toEqual([
+    await checkAtMinute(2, createMonitor({ copies: true }));
+    expect(alerts).toEqual([
       expect.objectContaining({
         severity: "critical",
         summary: expect.stringMatching(
@@ -114,11 +114,11 @@ describe("backup monitoring", () => {
   });
 
   test("the gauges include only known values", async () => {
-    const looking = watch();
-    expect(looking.gauges()).toEqual({ late_after_seconds: 2_400 });
+    const monitor = createMonitor();
+    expect(monitor.gauges()).toEqual({ late_after_seconds: 2_400 });
     backup({ recoveryPoint: at(0), lastSuccess: at(1), bytes: "123", seconds: "60", checked: at(-60) });
-    await after(2, looking);
-    expect(looking.gauges()).toEqual({
+    await checkAtMinute(2, monitor);
+    expect(monitor.gauges()).toEqual({
       age_seconds: 120,
       last_success: START / 1000 + 60,
       last_check: START / 1000 - 3600,
@@ -126,13 +126,13 @@ describe("backup monitoring", () => {
       duration_seconds: 60,
       late_after_seconds: 2_400,
     });
-    const text = metricsText({
+    const text = formatMetrics({
       triggers: {},
       overall: "pass",
       gauges: {},
       counters: {},
       switches: { workerOwner: "nomad", traffic: "nomad" },
-      backup: looking.gauges(),
+      backup: monitor.gauges(),
       systemJobs: { evaluations: {}, failed: {} },
       revivals: {},
       spread: {},

@@ -175,9 +175,9 @@ export class NomadSystemJob {
   /** Time of each evaluation request. */
   readonly evaluations: number[] = [];
   /** Client status of newly placed allocations. */
-  becomes = "running";
+  newAllocationStatus = "running";
   /** Error status to return for every request, by HTTP method. */
-  refuses: Readonly<Record<string, number>> = {};
+  errorStatusByMethod: Readonly<Record<string, number>> = {};
 
   constructor(private readonly now: () => number) {
     for (const node of this.nodes.keys()) this.place(node);
@@ -190,7 +190,7 @@ export class NomadSystemJob {
       NodeID: node,
       NodeName: node,
       DesiredStatus: "run",
-      ClientStatus: this.becomes,
+      ClientStatus: this.newAllocationStatus,
       CreateIndex: this.index,
     };
     this.allocations.unshift(allocation);
@@ -202,7 +202,7 @@ export class NomadSystemJob {
   }
 
   /** Removes a node's allocations, as Nomad's garbage collection does an hour after they end. */
-  collect(node: string): void {
+  garbageCollect(node: string): void {
     this.allocations.splice(0, Infinity, ...this.allocations.filter(({ NodeID }) => NodeID !== node));
   }
 
@@ -222,7 +222,8 @@ export class NomadSystemJob {
   }
 
   answer = (request: Request): Answer => {
-    if (this.refuses[request.method]) return { status: this.refuses[request.method], body: "refused" };
+    if (this.errorStatusByMethod[request.method])
+      return { status: this.errorStatusByMethod[request.method], body: "refused" };
     if (request.query.get("namespace") !== "gvfx") return { status: 403 };
     if (request.path === "/v1/nodes")
       return { status: 200, body: [...this.nodes].map(([name, node]) => ({ ID: name, Name: name, ...node })) };
@@ -257,7 +258,7 @@ export class NomadServiceJob {
   ];
   /** Whether newly placed allocations become healthy. */
   healthy = true;
-  readonly asked: string[] = [];
+  readonly actions: string[] = [];
   private index = 0;
 
   constructor() {
@@ -297,7 +298,7 @@ export class NomadServiceJob {
     if (path === "/v1/nodes") return { status: 200, body: this.nodes };
     const [, stopped] = /^\/v1\/allocation\/(.+)\/stop$/.exec(path) ?? [];
     if (stopped) {
-      this.asked.push(`stop ${stopped}`);
+      this.actions.push(`stop ${stopped}`);
       Object.assign(
         this.allocations.find(({ ID }) => ID === stopped)!,
         { DesiredStatus: "stop", ClientStatus: "complete" },
@@ -337,7 +338,7 @@ export class NomadServiceJob {
     }
     if (what !== "/revert") return { status: 404 };
     const { JobVersion, EnforcePriorVersion } = JSON.parse(body) as { JobVersion: number; EnforcePriorVersion: number };
-    this.asked.push(`revert ${EnforcePriorVersion} to ${JobVersion}`);
+    this.actions.push(`revert ${EnforcePriorVersion} to ${JobVersion}`);
     if (EnforcePriorVersion !== present.Version) return { status: 500, body: "enforcing version" };
     const wanted = this.versions.find(({ Version }) => Version === JobVersion)!;
     if (wanted.spec !== present.spec || wanted.tag !== present.tag) this.register(wanted.spec);
@@ -347,7 +348,7 @@ export class NomadServiceJob {
 
 /** Double of the app's API. Like the real API, it returns status 200 with empty results when its store fails. */
 export class Api {
-  ill = false;
+  unhealthy = false;
   storeFails = false;
   runs: object[] = [];
   retries: object[] = [];
@@ -355,7 +356,7 @@ export class Api {
   monitorPasses: number[] = [];
 
   answer = (request: Request): Answer => {
-    if (this.ill) return { status: 503, body: { error: "down" } };
+    if (this.unhealthy) return { status: 503, body: { error: "down" } };
     if (request.path === "/health") return { status: 200, body: { status: "ok" } };
     if (request.headers.authorization !== `Bearer ${TOKENS.API_TOKEN}`)
       return { status: 401, body: { error: "Unauthorized" } };

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Backlog } from "../../runtime/guardian/backlog";
+import { DeliveryQueue } from "../../runtime/guardian/delivery-queue";
 import { Ledger } from "../../runtime/guardian/ledger";
 import { double, NomadVariables, TOKENS, type Double } from "./doubles";
 
@@ -123,7 +123,7 @@ test("a full backlog drops summaries first, then the oldest entries, but never t
   nomad = await double(() => ({ status: 200 }));
   let release = () => undefined as void;
   const delivered: string[] = [];
-  const backlog = new Backlog<string>(
+  const backlog = new DeliveryQueue<string>(
     async (item) => {
       if (item === "a") await new Promise<void>((resolve) => (release = resolve));
       delivered.push(item);

@@ -11,7 +11,7 @@ const RUNTIMES = [
   ["node", process.execPath],
   ["bun", "bun"],
 ] as const;
-const isHere = (command: string) => spawnSync(command, ["--version"]).status === 0;
+const isInstalled = (command: string) => spawnSync(command, ["--version"]).status === 0;
 
 /**
  * Builds a trigger with a two-second window. With a round every 100 ms, tests are fast and a window still has twenty
@@ -24,7 +24,7 @@ const trigger = (threshold: number, minimumSamples: number) => ({
   missingData: "inconclusive",
 });
 
-class Stage {
+class GuardianHarness {
   readonly api = new Api();
   readonly nomad = new NomadVariables();
   readonly gateway = new NomadSystemJob(Date.now);
@@ -123,7 +123,7 @@ class Stage {
     });
     for (const stream of [this.program.stdout, this.program.stderr])
       stream?.on("data", (chunk: Buffer) => (this.output += chunk.toString()));
-    const port = await this.until("its port", () => /metrics on port (\d+)/.exec(this.output)?.[1]);
+    const port = await this.waitFor("its port", () => /metrics on port (\d+)/.exec(this.output)?.[1]);
     this.metricsUrl = `http://127.0.0.1:${port}`;
   }
 
@@ -132,7 +132,7 @@ class Stage {
   }
 
   /** Polls `seen` for up to 15 s, and returns its first truthy result. */
-  async until<T>(
+  async waitFor<T>(
     what: string,
     seen: () => T | undefined | false | "" | Promise<T | undefined | false | "">,
   ): Promise<T> {
@@ -148,7 +148,7 @@ class Stage {
   }
 
   verdict(name: string, verdict: string): Promise<string> {
-    return this.until(
+    return this.waitFor(
       `${name} ${verdict}`,
       async () =>
         (await this.get("/metrics")).includes(`trigger_verdict{trigger="${name}",verdict="${verdict}"} 1`) && "seen",
@@ -170,245 +170,254 @@ class Stage {
   }
 }
 
-const stage = (owner: string, traffic: string) =>
-  new Stage(new ConsulKv({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic }));
-let scene: Stage;
-afterEach(() => scene?.clear());
+const createHarness = (owner: string, traffic: string) =>
+  new GuardianHarness(new ConsulKv({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic }));
+let harness: GuardianHarness;
+afterEach(() => harness?.clear());
 
 for (const [runtime, command] of RUNTIMES) {
-  const here = isHere(command);
+  const here = isInstalled(command);
   const on = here ? describe : describe.skip;
   on(`under ${runtime}${here ? "" : " (not run: it is not on PATH)"}`, () => {
     test("passes while healthy; in acting mode, rolls back the worker and then traffic when the API fails, and reports it everywhere", async () => {
-      scene = stage("nomad", "nomad");
-      await scene.start(command, "act");
+      harness = createHarness("nomad", "nomad");
+      await harness.start(command, "act");
       for (const name of ["apiErrorRatio", "rlErrorRatio", "duplicateIngestionRuns", "unresolvedConvexWriteFailures"])
-        await scene.verdict(name, "pass");
-      expect(JSON.parse(await scene.get("/healthz"))).toMatchObject({ status: "ok" });
-      expect(scene.kv.writes).toEqual([]);
+        await harness.verdict(name, "pass");
+      expect(JSON.parse(await harness.get("/healthz"))).toMatchObject({ status: "ok" });
+      expect(harness.kv.writes).toEqual([]);
 
-      scene.api.ill = true;
-      await scene.until("the roll-back", () => scene.kv.get(KEYS.traffic) === "legacy");
-      expect(scene.kv.writes).toEqual(["gvfx/worker-owner=nobody", "gvfx/traffic=legacy"]);
-      await scene.until("its entries", () => scene.nomad.of("rollback").length === 2);
-      expect(scene.nomad.of("rollback").map(({ key, from, to }) => [key, from, to])).toEqual([
+      harness.api.unhealthy = true;
+      await harness.waitFor("the roll-back", () => harness.kv.get(KEYS.traffic) === "legacy");
+      expect(harness.kv.writes).toEqual(["gvfx/worker-owner=nobody", "gvfx/traffic=legacy"]);
+      await harness.waitFor("its entries", () => harness.nomad.of("rollback").length === 2);
+      expect(harness.nomad.of("rollback").map(({ key, from, to }) => [key, from, to])).toEqual([
         [KEYS.workerOwner, "nomad", "nobody"],
         [KEYS.traffic, "nomad", "legacy"],
       ]);
-      await scene.until("its alerts", () => scene.alerts.filter((alert) => alert.kind === "rollback").length === 2);
-      expect(scene.alerts.find((alert) => alert.kind === "verdict" && alert.verdict === "fail")).toMatchObject({
+      await harness.waitFor(
+        "its alerts",
+        () => harness.alerts.filter((alert) => alert.kind === "rollback").length === 2,
+      );
+      expect(harness.alerts.find((alert) => alert.kind === "verdict" && alert.verdict === "fail")).toMatchObject({
         trigger: "apiErrorRatio",
         severity: "critical",
         previous: "pass",
         environment: "test",
         workerOwner: "nomad",
       });
-      expect(scene.alerts.find((alert) => alert.kind === "rollback")?.summary).toContain("Start the legacy worker now");
+      expect(harness.alerts.find((alert) => alert.kind === "rollback")?.summary).toContain(
+        "Start the legacy worker now",
+      );
 
       // Traffic now goes to legacy, so probes no longer measure Nomad's services. The verdict becomes inconclusive, and
       // the guardian takes no further action.
-      await scene.verdict("apiErrorRatio", "inconclusive");
-      expect(scene.kv.writes).toHaveLength(2);
-      expect(await scene.get("/metrics")).toContain('switches{worker_owner="nobody",traffic="legacy"} 1');
+      await harness.verdict("apiErrorRatio", "inconclusive");
+      expect(harness.kv.writes).toHaveLength(2);
+      expect(await harness.get("/metrics")).toContain('switches{worker_owner="nobody",traffic="legacy"} 1');
 
-      expect(await scene.stop()).toBe(0);
-      expect(scene.alerts.filter(({ trigger }) => trigger === "rlErrorRatio")).toEqual([]);
-      const kinds = new Set([...scene.nomad.entries.values()].map((items) => items.kind));
+      expect(await harness.stop()).toBe(0);
+      expect(harness.alerts.filter(({ trigger }) => trigger === "rlErrorRatio")).toEqual([]);
+      const kinds = new Set([...harness.nomad.entries.values()].map((items) => items.kind));
       expect(kinds).toEqual(new Set(["start", "verdict", "summary", "trading", "rollback", "stop"]));
-      expect(scene.alertRequests.filter((request) => request.path === "/alive").length).toBeGreaterThan(1);
+      expect(harness.alertRequests.filter((request) => request.path === "/alive").length).toBeGreaterThan(1);
       expect(
-        scene.alertRequests.every((request) => request.headers.authorization === `Bearer ${TOKENS.ALERT_TOKEN}`),
+        harness.alertRequests.every((request) => request.headers.authorization === `Bearer ${TOKENS.ALERT_TOKEN}`),
       ).toBe(true);
       for (const token of Object.values(TOKENS)) {
-        expect(scene.output).not.toContain(token);
-        expect(JSON.stringify([...scene.nomad.entries.values(), ...scene.alerts])).not.toContain(token);
+        expect(harness.output).not.toContain(token);
+        expect(JSON.stringify([...harness.nomad.entries.values(), ...harness.alerts])).not.toContain(token);
       }
     });
 
     test("in advisory mode, alerts and records the same failure, but rolls nothing back", async () => {
-      scene = stage("nomad", "nomad");
-      await scene.start(command, "advise");
-      await scene.verdict("duplicateIngestionRuns", "pass");
+      harness = createHarness("nomad", "nomad");
+      await harness.start(command, "advise");
+      await harness.verdict("duplicateIngestionRuns", "pass");
       // Passes of two workers' monitors, each with a 300 s interval. Each timestamp is repeated because several checks
       // consume the list.
-      scene.api.monitorPasses = [0, 100, 300, 400, 600, 700].flatMap((seconds) => Array(8).fill(seconds * 1_000));
-      await scene.verdict("duplicateIngestionRuns", "fail");
-      await scene.until("the alert", () =>
-        scene.alerts
+      harness.api.monitorPasses = [0, 100, 300, 400, 600, 700].flatMap((seconds) => Array(8).fill(seconds * 1_000));
+      await harness.verdict("duplicateIngestionRuns", "fail");
+      await harness.waitFor("the alert", () =>
+        harness.alerts
           .find((alert) => alert.trigger === "duplicateIngestionRuns" && alert.verdict === "fail")
           ?.summary.includes("Roll back the cutover"),
       );
-      await scene.until("the entry", () =>
-        scene.nomad
+      await harness.waitFor("the entry", () =>
+        harness.nomad
           .of("verdict")
           .some((entry) => entry.trigger === "duplicateIngestionRuns" && entry.verdict === "fail"),
       );
       // The guardian halts trading in both modes. Here the attempt fails, because the API double has no kill switch.
-      await scene.until("the alert of two workers", () =>
-        scene.alerts.some(({ kind, summary }) => kind === "one-worker" && summary.includes("could not be halted")),
+      await harness.waitFor("the alert of two workers", () =>
+        harness.alerts.some(({ kind, summary }) => kind === "one-worker" && summary.includes("could not be halted")),
       );
-      expect(scene.kv.writes).toEqual([]);
-      expect(scene.nomad.of("rollback")).toEqual([]);
+      expect(harness.kv.writes).toEqual([]);
+      expect(harness.nomad.of("rollback")).toEqual([]);
     });
   });
 }
 
 describe("a failed gateway", () => {
   test.each(["advise", "act"] as const)("in mode %s is replaced by one evaluation, which is counted", async (mode) => {
-    scene = stage("legacy", "legacy");
-    await scene.start(process.execPath, mode);
-    await scene.until(
+    harness = createHarness("legacy", "legacy");
+    await harness.start(process.execPath, mode);
+    await harness.waitFor(
       "that all is well",
       async () =>
-        (await scene.get("/metrics")).includes('gvfx_guardian_failed_allocations{job="gvfx-gateway"} 0') && "seen",
+        (await harness.get("/metrics")).includes('gvfx_guardian_failed_allocations{job="gvfx-gateway"} 0') && "seen",
     );
-    expect(scene.gateway.evaluations).toEqual([]);
-    scene.gateway.fail("server-2");
-    await scene.until("the evaluation", () => scene.gateway.newest("server-2").ClientStatus === "running");
-    await scene.until(
+    expect(harness.gateway.evaluations).toEqual([]);
+    harness.gateway.fail("server-2");
+    await harness.waitFor("the evaluation", () => harness.gateway.newest("server-2").ClientStatus === "running");
+    await harness.waitFor(
       "its count",
       async () =>
-        (await scene.get("/metrics")).includes('gvfx_guardian_evaluations_total{job="gvfx-gateway"} 1') && "seen",
+        (await harness.get("/metrics")).includes('gvfx_guardian_evaluations_total{job="gvfx-gateway"} 1') && "seen",
     );
-    expect(scene.output).toContain("evaluated, attempt 1");
+    expect(harness.output).toContain("evaluated, attempt 1");
     expect(
-      scene.nomadRequests
+      harness.nomadRequests
         .filter(({ path }) => path.endsWith("/evaluate"))
         .map(({ headers }) => headers["x-nomad-token"]),
     ).toEqual([TOKENS.NOMAD_TOKEN]);
-    expect(scene.alerts.filter(({ kind }) => kind === "system-job")).toEqual([]);
-    expect(scene.kv.writes).toEqual([]);
+    expect(harness.alerts.filter(({ kind }) => kind === "system-job")).toEqual([]);
+    expect(harness.kv.writes).toEqual([]);
   });
 });
 
 describe("when its dependencies fail", () => {
   test("an empty 200 response makes the counts inconclusive, and ledger or alert failures do not stop the evaluation", async () => {
-    scene = stage("nomad", "nomad");
-    scene.nomad.outage = true;
-    scene.pageAfterMs = 200;
-    scene.alertStatus = 503;
-    await scene.start(process.execPath, "act");
-    await scene.verdict("duplicateIngestionRuns", "pass");
-    scene.api.storeFails = true;
-    await scene.verdict("duplicateIngestionRuns", "inconclusive");
-    await scene.verdict("unresolvedConvexWriteFailures", "inconclusive");
-    await scene.verdict("apiErrorRatio", "pass");
-    expect(scene.kv.writes).toEqual([]);
-    scene.nomad.outage = false;
-    scene.alertStatus = 200;
-    await scene.until("the entries of the outage", () => scene.nomad.of("start").length === 1);
-    await scene.until("the alerts of the outage", () => scene.alerts.some((alert) => alert.symptoms === "data"));
-    expect(scene.output).toContain("the ledger cannot be written");
+    harness = createHarness("nomad", "nomad");
+    harness.nomad.outage = true;
+    harness.pageAfterMs = 200;
+    harness.alertStatus = 503;
+    await harness.start(process.execPath, "act");
+    await harness.verdict("duplicateIngestionRuns", "pass");
+    harness.api.storeFails = true;
+    await harness.verdict("duplicateIngestionRuns", "inconclusive");
+    await harness.verdict("unresolvedConvexWriteFailures", "inconclusive");
+    await harness.verdict("apiErrorRatio", "pass");
+    expect(harness.kv.writes).toEqual([]);
+    harness.nomad.outage = false;
+    harness.alertStatus = 200;
+    await harness.waitFor("the entries of the outage", () => harness.nomad.of("start").length === 1);
+    await harness.waitFor("the alerts of the outage", () => harness.alerts.some((alert) => alert.symptoms === "data"));
+    expect(harness.output).toContain("the ledger cannot be written");
     expect(
-      scene.nomadRequests
+      harness.nomadRequests
         .filter((request) => request.method === "PUT" && request.path.includes("/cutover/"))
         .every((request) => request.query.get("cas") === "0"),
     ).toBe(true);
   });
 
   test("while traffic goes to legacy, an unhealthy API is legacy's and does not cause a worker rollback", async () => {
-    scene = stage("nomad", "legacy");
-    scene.api.ill = true;
-    await scene.start(process.execPath, "act");
-    await scene.until(
+    harness = createHarness("nomad", "legacy");
+    harness.api.unhealthy = true;
+    await harness.start(process.execPath, "act");
+    await harness.waitFor(
       "thirty rounds",
       async () =>
         Number(
           /rounds_total (\d+)/.exec(
-            (await scene.get("/metrics")).split("# TYPE gvfx_guardian_rounds_total")[1] ?? "",
+            (await harness.get("/metrics")).split("# TYPE gvfx_guardian_rounds_total")[1] ?? "",
           )?.[1],
         ) >= 30,
     );
-    await scene.verdict("apiErrorRatio", "inconclusive");
-    expect(scene.kv.writes).toEqual([]);
+    await harness.verdict("apiErrorRatio", "inconclusive");
+    expect(harness.kv.writes).toEqual([]);
   });
 
   test("a guardian that also cannot reach Consul blames no service, and rolls nothing back after it reconnects", async () => {
-    scene = stage("nomad", "nomad");
-    await scene.start(process.execPath, "act");
-    await scene.verdict("apiErrorRatio", "pass");
-    scene.kv.outage = () => true;
-    scene.api.ill = true;
-    await scene.verdict("apiErrorRatio", "inconclusive");
-    scene.api.ill = false;
-    scene.kv.outage = undefined;
-    await scene.verdict("apiErrorRatio", "pass");
-    expect(scene.output).not.toContain("-> fail");
-    expect(scene.kv.writes).toEqual([]);
+    harness = createHarness("nomad", "nomad");
+    await harness.start(process.execPath, "act");
+    await harness.verdict("apiErrorRatio", "pass");
+    harness.kv.outage = () => true;
+    harness.api.unhealthy = true;
+    await harness.verdict("apiErrorRatio", "inconclusive");
+    harness.api.unhealthy = false;
+    harness.kv.outage = undefined;
+    await harness.verdict("apiErrorRatio", "pass");
+    expect(harness.output).not.toContain("-> fail");
+    expect(harness.kv.writes).toEqual([]);
   });
 
   test("a data-plane outage pages with its cause, and neither advises nor performs a rollback", async () => {
-    scene = stage("nomad", "nomad");
-    scene.pageAfterMs = 3_000;
-    await scene.start(process.execPath, "act");
-    await scene.verdict("apiErrorRatio", "pass");
-    [scene.convexStatus, scene.api.ill] = [503, true];
-    await scene.verdict("apiErrorRatio", "fail");
-    await scene.until("the page", () => scene.alerts.some(({ causes }) => causes?.includes("service:convex")));
-    expect(scene.alerts.filter(({ kind }) => kind === "verdict")).toEqual([]);
-    expect(scene.kv.writes).toEqual([]);
+    harness = createHarness("nomad", "nomad");
+    harness.pageAfterMs = 3_000;
+    await harness.start(process.execPath, "act");
+    await harness.verdict("apiErrorRatio", "pass");
+    [harness.convexStatus, harness.api.unhealthy] = [503, true];
+    await harness.verdict("apiErrorRatio", "fail");
+    await harness.waitFor("the page", () => harness.alerts.some(({ causes }) => causes?.includes("service:convex")));
+    expect(harness.alerts.filter(({ kind }) => kind === "verdict")).toEqual([]);
+    expect(harness.kv.writes).toEqual([]);
   });
 
   test.each(["restore claim", "legacy's API is down"])(
     "withholds a rollback until this has ended: %s",
     async (obstacle) => {
-      scene = stage("nomad", "nomad");
-      scene.api.ill = true;
-      if (obstacle === "restore claim") scene.kv.set(KEYS.claims, JSON.stringify([{ kind: "restore", beat: null }]));
-      else scene.legacyStatus = 503;
-      await scene.start(process.execPath, "act");
-      await scene.until("the warning", () => scene.alerts.some(({ summary }) => summary.includes(obstacle)));
-      expect(scene.kv.writes).toEqual([]);
-      scene.kv.set(KEYS.claims, "[]");
-      scene.legacyStatus = 200;
-      await scene.until("the rollback", () => scene.kv.get(KEYS.traffic) === "legacy");
+      harness = createHarness("nomad", "nomad");
+      harness.api.unhealthy = true;
+      if (obstacle === "restore claim") harness.kv.set(KEYS.claims, JSON.stringify([{ kind: "restore", beat: null }]));
+      else harness.legacyStatus = 503;
+      await harness.start(process.execPath, "act");
+      await harness.waitFor("the warning", () => harness.alerts.some(({ summary }) => summary.includes(obstacle)));
+      expect(harness.kv.writes).toEqual([]);
+      harness.kv.set(KEYS.claims, "[]");
+      harness.legacyStatus = 200;
+      await harness.waitFor("the rollback", () => harness.kv.get(KEYS.traffic) === "legacy");
     },
   );
 
   test("pages before its first heartbeat when it starts during an outage", async () => {
-    scene = stage("nomad", "nomad");
-    [scene.convexStatus, scene.pageAfterMs] = [503, 2_000];
-    await scene.start(process.execPath, "advise");
-    const heartbeat = await scene.until("a heartbeat", () => scene.alertRequests.find(({ path }) => path === "/alive"));
-    const earlier = scene.alertRequests.slice(0, scene.alertRequests.indexOf(heartbeat));
+    harness = createHarness("nomad", "nomad");
+    [harness.convexStatus, harness.pageAfterMs] = [503, 2_000];
+    await harness.start(process.execPath, "advise");
+    const heartbeat = await harness.waitFor("a heartbeat", () =>
+      harness.alertRequests.find(({ path }) => path === "/alive"),
+    );
+    const earlier = harness.alertRequests.slice(0, harness.alertRequests.indexOf(heartbeat));
     expect(earlier.map(({ body }) => JSON.parse(body).causes)).toContain("service:convex");
   });
 
   test("a test alert sends its heartbeat without waiting for the startup check", async () => {
-    scene = stage("nomad", "nomad");
-    scene.convexStatus = 503;
-    await scene.start(process.execPath, "advise");
-    await scene.until("the startup check", () => scene.output.includes("withheld: the guardian has just started"));
-    expect(JSON.parse(await scene.get("/alerts/test", "POST"))).toMatchObject({ heartbeatError: null });
-    expect(scene.alertRequests.map(({ path }) => path)).toContain("/alive");
+    harness = createHarness("nomad", "nomad");
+    harness.convexStatus = 503;
+    await harness.start(process.execPath, "advise");
+    await harness.waitFor("the startup check", () =>
+      harness.output.includes("withheld: the guardian has just started"),
+    );
+    expect(JSON.parse(await harness.get("/alerts/test", "POST"))).toMatchObject({ heartbeatError: null });
+    expect(harness.alertRequests.map(({ path }) => path)).toContain("/alive");
   });
 
   test("withholds the heartbeat while alerts cannot be delivered", async () => {
-    scene = stage("nomad", "nomad");
-    await scene.start(process.execPath, "advise");
-    const heartbeats = () => scene.alertRequests.filter(({ path }) => path === "/alive").length;
-    const testAlerts = async () => JSON.parse(await scene.get("/alerts/test", "POST"));
-    await scene.until("a heartbeat", () => heartbeats() > 0);
-    scene.alertStatus = 404;
+    harness = createHarness("nomad", "nomad");
+    await harness.start(process.execPath, "advise");
+    const heartbeats = () => harness.alertRequests.filter(({ path }) => path === "/alive").length;
+    const testAlerts = async () => JSON.parse(await harness.get("/alerts/test", "POST"));
+    await harness.waitFor("a heartbeat", () => heartbeats() > 0);
+    harness.alertStatus = 404;
     expect(await testAlerts()).toMatchObject({ alertError: "the destination answered 404" });
-    const summaries = scene.nomad.of("summary").length;
-    await scene.until("requests in flight", () => scene.nomad.of("summary").length > summaries + 1);
+    const summaries = harness.nomad.of("summary").length;
+    await harness.waitFor("requests in flight", () => harness.nomad.of("summary").length > summaries + 1);
     const before = heartbeats();
-    await scene.until("more rounds", () => scene.nomad.of("summary").length > summaries + 3);
+    await harness.waitFor("more rounds", () => harness.nomad.of("summary").length > summaries + 3);
     expect(heartbeats()).toBe(before);
-    scene.alertStatus = 200;
-    await scene.until("the queued alert", () => scene.alerts.some(({ kind }) => kind === "test"));
+    harness.alertStatus = 200;
+    await harness.waitFor("the queued alert", () => harness.alerts.some(({ kind }) => kind === "test"));
     expect(await testAlerts()).toEqual({ alertError: null, heartbeatError: null, hasHeartbeat: true });
     expect(heartbeats()).toBeGreaterThan(before);
   });
 
   test("acts only while Nomad owns the worker", async () => {
-    scene = stage("legacy", "nomad");
-    scene.api.ill = true;
-    await scene.start(process.execPath, "act");
-    await scene.verdict("apiErrorRatio", "fail");
-    await scene.until("the alert", () => scene.alerts.some((alert) => alert.verdict === "fail"));
-    expect(scene.kv.writes).toEqual([]);
+    harness = createHarness("legacy", "nomad");
+    harness.api.unhealthy = true;
+    await harness.start(process.execPath, "act");
+    await harness.verdict("apiErrorRatio", "fail");
+    await harness.waitFor("the alert", () => harness.alerts.some((alert) => alert.verdict === "fail"));
+    expect(harness.kv.writes).toEqual([]);
   });
 
   test("refuses to start without a token, and names the missing one", () => {

@@ -3,9 +3,9 @@
  * worker.
  */
 import fc from "fast-check";
-import { monitorSources, sourceStatuses } from "../../lab/doubles/backend/sources";
-import { MonitorPasses } from "../../runtime/guardian/monitor-passes";
-import { Sources } from "../../runtime/guardian/sources";
+import { monitorSources, loadSourceStatuses } from "../../lab/doubles/backend/source-status";
+import { MonitorPassTracker } from "../../runtime/guardian/monitor-passes";
+import { TriggerSampler } from "../../runtime/guardian/sampler";
 import { MemoryStore } from "../lab/backend/store-double";
 import { double } from "./doubles";
 
@@ -13,25 +13,25 @@ const WINDOW_MS = 600_000;
 const iso = (seconds: number): string => new Date(seconds * 1_000).toISOString();
 
 /** Returns the times, in seconds, at which a worker's timer fires. */
-const timer = (start: number, end: number, interval = 300): number[] =>
+const timerTicks = (start: number, end: number, interval = 300): number[] =>
   Array.from({ length: Math.floor((end - start) / interval) }, (_, index) => start + (index + 1) * interval);
 
 /** Polls every ten seconds for two hours, and returns the times, in seconds, at which two workers were reported. */
-function reported(passes: readonly number[], { orders = [] as number[], interval = 300 } = {}): number[] {
-  const monitor = new MonitorPasses(interval * 1_000);
-  return timer(0, 7_200, 10).filter((now) => {
+function detectionTimes(passes: readonly number[], { orders = [] as number[], interval = 300 } = {}): number[] {
+  const monitor = new MonitorPassTracker(interval * 1_000);
+  return timerTicks(0, 7_200, 10).filter((now) => {
     const last = (times: readonly number[]): string => iso(Math.max(0, ...times.filter((at) => at <= now)));
     const row = { source_type: "trades", last_seen_at: last(orders), updated_at: last([...passes, ...orders]) };
     monitor.observe([row], now * 1_000);
-    return monitor.count(WINDOW_MS, now * 1_000) > 1;
+    return monitor.countInterleaved(WINDOW_MS, now * 1_000) > 1;
   });
 }
 
 test.each([11, 60, 150, 240, 289])("a second worker %d s out of phase is reported within three intervals", (phase) => {
   const start = 900 + phase;
-  const times = reported([...timer(0, 7_200), ...timer(start, 3_600)]);
+  const times = detectionTimes([...timerTicks(0, 7_200), ...timerTicks(start, 3_600)]);
   expect(times[0] - start).toBeLessThanOrEqual(900);
-  expect(times).toEqual(timer(times[0] - 10, times.at(-1)!, 10));
+  expect(times).toEqual(timerTicks(times[0] - 10, times.at(-1)!, 10));
   expect(times.at(-1)).toBeGreaterThan(3_600);
   expect(times.at(-1)).toBeLessThanOrEqual(3_600 + 900);
 });
@@ -44,24 +44,28 @@ test("a single worker is never reported, despite restarts, slow passes and order
       const passes = lives.flatMap(({ lasts, pause, delays }) => {
         const start = end + pause;
         end = start + lasts;
-        return timer(start, end)
+        return timerTicks(start, end)
           .map((at, index) => at + (delays[index] ?? 0))
           .filter((at) => at <= end);
       });
-      expect(reported(passes, { orders })).toEqual([]);
+      expect(detectionTimes(passes, { orders })).toEqual([]);
     }),
   );
 });
 
 test("two passes that are nearly an interval late, or orders on a timer, are not reported", () => {
-  expect(reported([585, 885, 900, 1_200])).toEqual([]);
-  expect(reported(timer(0, 7_200), { orders: timer(100, 7_200) })).toEqual([]);
+  expect(detectionTimes([585, 885, 900, 1_200])).toEqual([]);
+  expect(detectionTimes(timerTicks(0, 7_200), { orders: timerTicks(100, 7_200) })).toEqual([]);
 });
 
 test("a single worker with an unexpected interval is not reported", () => {
-  for (const interval of timer(0, 1_200, 60))
+  for (const interval of timerTicks(0, 1_200, 60))
     for (const actual of [60, 120, 180, 300, 600])
-      expect([interval, actual, reported(timer(0, 3_600, actual), { interval })]).toEqual([interval, actual, []]);
+      expect([interval, actual, detectionTimes(timerTicks(0, 3_600, actual), { interval })]).toEqual([
+        interval,
+        actual,
+        [],
+      ]);
 });
 
 test("through the API, monitor passes count, but overlapping runs and unreadable data do not", async () => {
@@ -89,7 +93,7 @@ test("through the API, monitor passes count, but overlapping runs and unreadable
     runTimeoutMs: 0,
     lookBackMs: 0,
   };
-  const sources = new Sources({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
+  const sources = new TriggerSampler({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
   const sample = async () => {
     await sources.probeApi();
     const { duplicates } = await sources.readIngestion({ duplicates: WINDOW_MS, failures: WINDOW_MS }, true);
@@ -99,7 +103,7 @@ test("through the API, monitor passes count, but overlapping runs and unreadable
     const samples = [await sample()];
     for (now of [60_000, 120_000, 140_000, 180_000, 200_000]) {
       await monitorSources(store, pairs, now);
-      statuses = await sourceStatuses(store, pairs, now);
+      statuses = await loadSourceStatuses(store, pairs, now);
       samples.push(await sample());
     }
     expect(samples).toEqual(["missing", 0, 0, 0, 0, 4]);

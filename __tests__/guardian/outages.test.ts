@@ -2,11 +2,11 @@
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
 import { AutoRollback } from "../../runtime/guardian/auto-rollback";
 import { Claims } from "../../runtime/guardian/claims";
-import { formatRecord } from "../../runtime/guardian/halt-record";
-import { Observer } from "../../runtime/guardian/observer";
-import { Outages } from "../../runtime/guardian/outages";
-import { Switches } from "../../runtime/guardian/rollback";
-import { TradingHalt } from "../../runtime/guardian/trading-halt";
+import { formatHaltRecord } from "../../runtime/guardian/halt-record";
+import { HealthObserver } from "../../runtime/guardian/observer";
+import { OutageMonitor } from "../../runtime/guardian/outages";
+import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
+import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
 import { environment } from "../jobs/worked-example";
 import { ConsulKv, double, KEYS, type Double } from "./doubles";
 
@@ -22,29 +22,29 @@ let stored: string | undefined;
 let delivered: boolean;
 let alerts: Record<string, string>[];
 let evidence: unknown[];
-let outages: Outages;
+let outages: OutageMonitor;
 
 function startGuardian() {
   const endpoints = SETTINGS.endpoints.map((endpoint) => ({ ...endpoint, url: `${server.url}/${endpoint.id}` }));
   const sources = { api: server.url, probeTimeoutMs: 30_000, readTimeoutMs: 30_000 };
   const access = { address: server.url, token: "" };
-  const observer = new Observer(
+  const observer = new HealthObserver(
     { namespace: "gvfx", keys: KEYS, sources, outages: { ...SETTINGS, endpoints } } as never,
     { nomad: access, apiToken: "" } as never,
     () => now,
-    new Switches(access, KEYS),
+    new CutoverSwitches(access, KEYS),
     new Claims(() => now),
   );
   const runtime = { now: () => now, log: () => undefined };
   const notify = (kind: string, severity: string, summary: string, facts: object) =>
     void alerts.push({ kind, severity, summary, ...facts });
   const haltSettings = { api: server.url, apiToken: "", key: KEYS.tradingHalt, idleIntervalMs: 0 };
-  outages = new Outages(
+  outages = new OutageMonitor(
     observer,
     runtime,
     notify,
     { append: (_kind, { verdict }) => evidence.push(verdict) },
-    new TradingHalt(haltSettings, observer.switches, runtime, notify),
+    new TradingHaltEnforcer(haltSettings, observer.switches, runtime, notify),
   );
 }
 
@@ -54,7 +54,7 @@ async function advance(seconds: number, eachCheck = () => {}) {
     eachCheck();
     if (!down.has("worker") && !down.has("exchange")) dataAt = now;
     kv.leaseHeld = !down.has("worker") && !down.has("lease");
-    await Promise.all([outages.observer.poll(), outages.sync(delivered), outages.tradingHalt.check()]);
+    await Promise.all([outages.observer.poll(), outages.syncIncidents(delivered), outages.tradingHalt.check()]);
     outages.evaluate();
   }
 }
@@ -94,10 +94,10 @@ test("a halt and its resume send one alert each, through a restart, and the kill
     startGuardian();
     await advance(40);
   };
-  kv.set(KEYS.tradingHalt, formatRecord({ state: "halted", ...halt }));
+  kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", ...halt }));
   down.add("kill-switch");
   await restartAndWait();
-  kv.set(KEYS.tradingHalt, formatRecord({ state: "resumed", ...halt, resumedAt: new Date(now).toISOString() }));
+  kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "resumed", ...halt, resumedAt: new Date(now).toISOString() }));
   down.delete("kill-switch");
   await restartAndWait();
   expect(alerts).toMatchObject([
@@ -120,12 +120,12 @@ test.each([
   down = new Set(faults.split(" "));
   await advance(40);
   expect(alerts).toMatchObject([{ severity: "critical", causes, symptoms }]);
-  expect(outages.reading().join(" ")).toBe(`${causes} ${symptoms}`.trim());
+  expect(outages.listReportedFindings().join(" ")).toBe(`${causes} ${symptoms}`.trim());
   await advance(32);
   down.clear();
   await advance(20);
   expect(severities()).toEqual(["critical", "info"]);
-  expect(outages.reading()).toEqual([]);
+  expect(outages.listReportedFindings()).toEqual([]);
 });
 
 test("a short restart does not page, but is recorded as evidence", async () => {
@@ -147,7 +147,7 @@ test.each(["cutover", "backfill", "deploy", "drill"])(
     down.add("worker");
     await advance(24, renew({ kind }));
     expect(alerts).toMatchObject([{ kind: "one-worker", summary: expect.stringContaining("gvfx-worker is stopped") }]);
-    expect(outages.observer.claims.inDowntime()).toBe(false);
+    expect(outages.observer.claims.isInDowntime()).toBe(false);
   },
 );
 
@@ -183,7 +183,10 @@ test("the replacement of a guardian that was lost with its node pages on its fir
   startGuardian();
   await advance(4);
   expect(alerts).toMatchObject([{ causes: "node:server-2" }]);
-  expect(["server-2", "witness"].map((node) => outages.covers({ alertname: "NodeAway", node }))).toEqual([true, false]);
+  expect(["server-2", "witness"].map((node) => outages.coversAlert({ alertname: "NodeAway", node }))).toEqual([
+    true,
+    false,
+  ]);
 });
 
 test.each([
@@ -253,11 +256,11 @@ test("a missing owner pages, and giving the worker to legacy resolves nothing un
 });
 
 test("an unreadable Consul is no evidence of trading, and withholds the heartbeat", async () => {
-  expect(outages.blindSpot()).toBeUndefined();
+  expect(outages.findObservationFailure()).toBeUndefined();
   down.add("consul");
   await advance(16);
-  expect([evidence, outages.blindSpot()]).toEqual([["pass", "inconclusive"], "consul cannot be read"]);
-  expect(outages.observer.claims.conflict()).toBe("the claims cannot be read");
+  expect([evidence, outages.findObservationFailure()]).toEqual([["pass", "inconclusive"], "consul cannot be read"]);
+  expect(outages.observer.claims.findConflict()).toBe("the claims cannot be read");
 });
 
 test.each([
@@ -270,7 +273,7 @@ test.each([
 ])("claims %j forbid a rollback: %s", (value, forbidden) => {
   const claims = new Claims(() => now);
   claims.update(typeof value === "string" ? value : JSON.stringify(value));
-  expect(claims.conflict() !== undefined).toBe(forbidden);
+  expect(claims.findConflict() !== undefined).toBe(forbidden);
 });
 
 test("API errors call for a rollback only when they outlast a data-plane outage", async () => {
@@ -280,13 +283,13 @@ test("API errors call for a rollback only when they outlast a data-plane outage"
   const sample = (error: boolean) => () => void samples.push({ at: now, error });
   down.add("service:postgres");
   await advance(60, sample(true));
-  expect(rollback.isCalledFor(trigger, samples)).toBe(false);
+  expect(rollback.isRollbackRequired(trigger, samples)).toBe(false);
   down.clear();
   await advance(20, sample(true));
   await advance(60, sample(false));
-  expect(rollback.isCalledFor(trigger, samples)).toBe(false);
+  expect(rollback.isRollbackRequired(trigger, samples)).toBe(false);
   await advance(12, sample(true));
-  expect(rollback.isCalledFor(trigger, samples)).toBe(true);
+  expect(rollback.isRollbackRequired(trigger, samples)).toBe(true);
 });
 
 test.each([
@@ -297,5 +300,5 @@ test.each([
   outages.observer.checks.nomad = () => Promise.reject(new Error(nomad));
   await advance(40);
   expect(severities()).toEqual(pages);
-  expect(outages.blindSpot()).toBeDefined();
+  expect(outages.findObservationFailure()).toBeDefined();
 });

@@ -1,15 +1,15 @@
-import { ROLLED_BACK_BY_GUARDIAN, Switches, type Move } from "../../runtime/guardian/rollback";
+import { GUARDIAN_ROLLBACK_FLAGS, CutoverSwitches, type SwitchMove } from "../../runtime/guardian/cutover-switches";
 import { ConsulKv, double, KEYS, TOKENS, type Double } from "./doubles";
 
 let consul: Double;
 let kv: ConsulKv;
-const moves: Move[] = [];
+const moves: SwitchMove[] = [];
 
 async function start(owner: string, traffic: string): Promise<{ rollBack(): Promise<string> }> {
   kv = new ConsulKv({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic });
   consul = await double(kv.answer);
   moves.length = 0;
-  const switches = new Switches({ address: consul.url, token: TOKENS.CONSUL_HTTP_TOKEN }, KEYS);
+  const switches = new CutoverSwitches({ address: consul.url, token: TOKENS.CONSUL_HTTP_TOKEN }, KEYS);
   return { rollBack: () => switches.rollBack((move) => void moves.push(move)) };
 }
 afterEach(() => consul.close());
@@ -75,7 +75,7 @@ test("a rollback interrupted by a Consul outage is completed later by whichever 
   await expect(rollBack()).rejects.toThrow("PUT of gvfx/traffic answered 500");
   expect(kv.writes).toEqual(["gvfx/worker-owner=nobody"]);
   kv.outage = undefined;
-  const another = new Switches({ address: consul.url, token: TOKENS.CONSUL_HTTP_TOKEN }, KEYS);
+  const another = new CutoverSwitches({ address: consul.url, token: TOKENS.CONSUL_HTTP_TOKEN }, KEYS);
   expect(await another.rollBack(() => undefined)).toBe("done");
   expect(kv.get(KEYS.traffic)).toBe("legacy");
   // Traffic that is moved to Nomad after the roll-back is an operator's decision.
@@ -89,5 +89,5 @@ test("changes nothing while Consul is unreachable", async () => {
   kv.outage = () => true;
   await expect(rollBack()).rejects.toThrow("answered 500");
   expect(kv.writes).toEqual([]);
-  expect(ROLLED_BACK_BY_GUARDIAN).toBeGreaterThan(0);
+  expect(GUARDIAN_ROLLBACK_FLAGS).toBeGreaterThan(0);
 });

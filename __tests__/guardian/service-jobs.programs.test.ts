@@ -1,8 +1,8 @@
 /**
  * Tests when and how often the guardian reverts a failed deployment, or rebalances replicas that all run on one node.
  */
-import { GivenUpJobs } from "../../runtime/guardian/given-up";
-import { Spread } from "../../runtime/guardian/spread";
+import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
+import { ReplicaRebalancer } from "../../runtime/guardian/rebalancer";
 import { double, NomadServiceJob, type Double } from "./doubles";
 
 const SECOND = 1_000;
@@ -11,25 +11,25 @@ const MINUTE = 60 * SECOND;
 let now: number;
 let nomad: NomadServiceJob;
 let server: Double;
-let said: string[];
+let alerts: string[];
 let log: string[];
 let busy: boolean;
 const runtime = { now: () => now, log: (level: string, message: string) => void log.push(`${level} ${message}`) };
 
 beforeEach(async () => {
-  [now, said, log, nomad, busy] = [0, [], [], new NomadServiceJob(), false];
+  [now, alerts, log, nomad, busy] = [0, [], [], new NomadServiceJob(), false];
   server = await double(nomad.answer);
 });
 afterEach(() => server.close());
 
 /** Runs the check every ten simulated seconds for `ms`, as the guardian's rounds do. */
-const during = async (watch: { look(): Promise<void> }, ms: number) => {
-  for (const end = now + ms; now < end; now += 10 * SECOND) await watch.look();
+const runChecksFor = async (watch: { check(): Promise<void> }, ms: number) => {
+  for (const end = now + ms; now < end; now += 10 * SECOND) await watch.check();
 };
 
 describe("a job whose deployment and automatic revert failed", () => {
-  const revival = () =>
-    new GivenUpJobs(
+  const createReverter = () =>
+    new FailedDeploymentReverter(
       {
         ids: ["gvfx-api"],
         lookIntervalMs: 10 * SECOND,
@@ -40,29 +40,29 @@ describe("a job whose deployment and automatic revert failed", () => {
       },
       { address: server.url, token: "t" },
       runtime,
-      (severity, summary) => void said.push(`${severity} ${summary}`),
+      (severity, summary) => void alerts.push(`${severity} ${summary}`),
       async () => busy,
     );
   /** Simulates a Vault outage in which both a deployment and Nomad's automatic revert fail. */
-  const giveUp = () => {
+  const failDeploymentAndRevert = () => {
     nomad.healthy = false;
     nomad.register("new");
     nomad.register("old");
   };
 
   test("runs its last healthy version within a minute of the outage's end", async () => {
-    const watch = revival();
-    giveUp();
-    await during(watch, 10 * MINUTE);
+    const watch = createReverter();
+    failDeploymentAndRevert();
+    await runChecksFor(watch, 10 * MINUTE);
     expect(nomad.deployment.Status).toBe("failed");
     nomad.healthy = true;
-    await during(watch, MINUTE);
+    await runChecksFor(watch, MINUTE);
     expect([nomad.deployment.Status, nomad.versions[0].spec]).toEqual(["successful", "old"]);
     // Each attempt creates a job version, so attempts must back off instead of repeating every ten seconds.
-    expect(nomad.asked.length).toBeLessThanOrEqual(13);
+    expect(nomad.actions.length).toBeLessThanOrEqual(13);
     expect(nomad.versions.every(({ tag }) => tag === undefined)).toBe(true);
-    await during(watch, 10 * SECOND);
-    expect(said).toEqual([
+    await runChecksFor(watch, 10 * SECOND);
+    expect(alerts).toEqual([
       expect.stringMatching(
         /^critical gvfx-api is unhealthy, and Nomad does not retry its failed deployment \(Vault: .* is retried every 60 s. See: gvfx why gvfx-api$/,
       ),
@@ -71,34 +71,34 @@ describe("a job whose deployment and automatic revert failed", () => {
   });
 
   test("planted: a healthy job, a stopped job, and a job whose replicas run although its newest version failed are left alone", async () => {
-    const watch = revival();
-    await during(watch, MINUTE);
-    giveUp();
+    const watch = createReverter();
+    await runChecksFor(watch, MINUTE);
+    failDeploymentAndRevert();
     nomad.stopped = true;
-    await during(watch, MINUTE);
+    await runChecksFor(watch, MINUTE);
     nomad.stopped = false;
     for (const copy of nomad.allocations.slice(-2)) copy.ClientStatus = "running";
-    await during(watch, MINUTE);
-    expect(nomad.asked).toEqual([]);
+    await runChecksFor(watch, MINUTE);
+    expect(nomad.actions).toEqual([]);
   });
 
   test("is not reverted while a procedure is working on the jobs", async () => {
-    const watch = revival();
-    giveUp();
+    const watch = createReverter();
+    failDeploymentAndRevert();
     busy = true;
-    await during(watch, 5 * MINUTE);
-    expect(nomad.asked).toEqual([]);
+    await runChecksFor(watch, 5 * MINUTE);
+    expect(nomad.actions).toEqual([]);
     busy = false;
-    await during(watch, 10 * SECOND);
-    expect(nomad.asked).toHaveLength(1);
+    await runChecksFor(watch, 10 * SECOND);
+    expect(nomad.actions).toHaveLength(1);
   });
 
   test("cannot be reverted if it was never healthy, and alerts the operator at once", async () => {
-    const watch = revival();
-    giveUp();
+    const watch = createReverter();
+    failDeploymentAndRevert();
     for (const version of nomad.versions) version.Stable = false;
-    await during(watch, MINUTE);
-    expect([nomad.asked, said]).toEqual([
+    await runChecksFor(watch, MINUTE);
+    expect([nomad.actions, alerts]).toEqual([
       [],
       [expect.stringMatching(/it has no healthy version to revert to.*gvfx deploy$/)],
     ]);
@@ -106,8 +106,8 @@ describe("a job whose deployment and automatic revert failed", () => {
 });
 
 describe("replicas on one node", () => {
-  const spread = () =>
-    new Spread(
+  const createRebalancer = () =>
+    new ReplicaRebalancer(
       {
         ids: ["gvfx-api"],
         lookIntervalMs: 10 * SECOND,
@@ -126,30 +126,30 @@ describe("replicas on one node", () => {
   };
 
   test("are rebalanced a minute after the other node returns, by moving one replica once", async () => {
-    const watch = spread();
-    await during(watch, MINUTE);
+    const watch = createRebalancer();
+    await runChecksFor(watch, MINUTE);
     loseServer1();
-    await during(watch, 10 * MINUTE);
-    expect(nomad.asked).toEqual([]);
+    await runChecksFor(watch, 10 * MINUTE);
+    expect(nomad.actions).toEqual([]);
     nomad.nodes[0].Status = "ready";
     busy = true;
-    await during(watch, 10 * MINUTE);
-    expect(nomad.asked).toEqual([]);
+    await runChecksFor(watch, 10 * MINUTE);
+    expect(nomad.actions).toEqual([]);
     busy = false;
-    await during(watch, 30 * MINUTE);
-    expect(nomad.asked).toEqual(["stop 00000004-of-server-2"]);
-    expect(watch.reading()).toEqual({ "gvfx-api": 1 });
+    await runChecksFor(watch, 30 * MINUTE);
+    expect(nomad.actions).toEqual(["stop 00000004-of-server-2"]);
+    expect(watch.moveCounts()).toEqual({ "gvfx-api": 1 });
   });
 
   test("planted: moves back off if the other node has no capacity", async () => {
-    const watch = spread();
+    const watch = createRebalancer();
     loseServer1();
     // Adds a node that appears ready and eligible, but on which the scheduler places nothing.
     nomad.nodes.unshift({ ...nomad.nodes[0], ID: "full", Name: "full", Status: "ready" });
     nomad.nodes.reverse();
     const place = nomad.place.bind(nomad);
     nomad.place = () => place(["server-2"]);
-    await during(watch, 60 * MINUTE);
-    expect(nomad.asked.length).toBeLessThanOrEqual(6);
+    await runChecksFor(watch, 60 * MINUTE);
+    expect(nomad.actions.length).toBeLessThanOrEqual(6);
   });
 });

@@ -2,7 +2,7 @@
  * Tests the replacement of stuck allocations, with the task events that Nomad 2.0.5 reports after a node's first and
  * second crash. Nomad's API is a double.
  */
-import { StuckAllocations } from "../../runtime/guardian/stuck-allocations";
+import { StuckAllocationReplacer } from "../../runtime/guardian/stuck-allocations";
 import { double, NomadServiceJob } from "./doubles";
 
 const AFTER_FIRST_CRASH = ["Received", "Task Setup", "Started", "Failed Restoring Task", "Reconnected", "Started"];
@@ -21,7 +21,7 @@ test.each([
   Object.assign(nomad.allocations[0], { ClientStatus, DesiredStatus: "run", TaskStates });
   const server = await double(nomad.answer);
   let now = 0;
-  const stuck = new StuckAllocations(
+  const stuck = new StuckAllocationReplacer(
     { ids: ["gvfx-api"], lookIntervalMs: 10_000, namespace: "gvfx" },
     { address: server.url, token: "t" },
     { now: () => now, log: () => undefined },
@@ -30,8 +30,8 @@ test.each([
   const seen = [];
   try {
     for (; now <= 20_000; now += 10_000) {
-      await stuck.look();
-      seen.push(nomad.asked.length);
+      await stuck.checkJobs();
+      seen.push(nomad.actions.length);
     }
   } finally {
     await server.close();

@@ -2,8 +2,8 @@
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { JOB_KEYS, SYSTEM_JOBS } from "../../contracts/services";
-import { metricsText } from "../../runtime/guardian/metrics";
-import { SystemJobs } from "../../runtime/guardian/system-jobs";
+import { formatMetrics } from "../../runtime/guardian/metrics";
+import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
 import { environment, pinned } from "../jobs/worked-example";
 import { double, NomadSystemJob, type Double } from "./doubles";
 
@@ -29,83 +29,83 @@ describe("system job monitoring", () => {
   let now: number;
   let nomad: NomadSystemJob;
   let server: Double;
-  let said: { severity: string; summary: string; facts: Record<string, string | number> }[];
+  let alerts: { severity: string; summary: string; facts: Record<string, string | number> }[];
   let log: string[];
-  let watch: SystemJobs;
+  let watch: SystemJobRescheduler;
 
   beforeEach(async () => {
     now = 0;
     nomad = new NomadSystemJob(() => now);
     server = await double(nomad.answer);
-    said = [];
+    alerts = [];
     log = [];
-    watch = new SystemJobs(
+    watch = new SystemJobRescheduler(
       SETTINGS,
       { address: server.url, token: "nomad-token" },
       { now: () => now, log: (level, message) => log.push(`${level} ${message}`) },
-      (severity, summary, facts) => said.push({ severity, summary, facts }),
+      (severity, summary, facts) => alerts.push({ severity, summary, facts }),
     );
   });
   afterEach(() => server.close());
 
   /** Runs the check every ten simulated seconds for `ms`, as the guardian's rounds do. */
-  const during = async (ms: number) => {
-    for (const end = now + ms; now < end; now += 10 * SECOND) await watch.look();
+  const runChecksFor = async (ms: number) => {
+    for (const end = now + ms; now < end; now += 10 * SECOND) await watch.check();
   };
-  const seconds = () => nomad.evaluations.map((at) => at / SECOND);
+  const evaluationSeconds = () => nomad.evaluations.map((at) => at / SECOND);
 
   test("planted: no evaluation. A failed gateway is evaluated once at the next check, and runs again", async () => {
-    await during(MINUTE);
+    await runChecksFor(MINUTE);
     nomad.fail("server-1");
-    await during(MINUTE);
-    expect(seconds()).toEqual([60]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([60]);
     expect(nomad.newest("server-1").ClientStatus).toBe("running");
-    expect(watch.reading()).toEqual({ evaluations: { "gvfx-gateway": 1 }, failed: { "gvfx-gateway": 0 } });
+    expect(watch.collectMetrics()).toEqual({ evaluations: { "gvfx-gateway": 1 }, failed: { "gvfx-gateway": 0 } });
     expect(log).toEqual([
       expect.stringMatching(
         /^warning gvfx-gateway is not running on server-1: its allocation 00000001 failed \(Failed tasks; Setup Failure: pre-run hook "identity" failed: Permission denied\).*: evaluated, attempt 1; the next in 30 s/,
       ),
     ]);
-    expect(said).toEqual([]);
+    expect(alerts).toEqual([]);
     expect(server.requests.every(({ headers }) => headers["x-nomad-token"] === "nomad-token")).toBe(true);
   });
 
   test("a client that is not one of the app nodes needs no allocation", async () => {
     const runtime = { now: () => now, log: () => undefined };
-    watch = new SystemJobs(
+    watch = new SystemJobRescheduler(
       { ...SETTINGS, nodes: ["server-2"] },
       { address: server.url, token: "nomad-token" },
       runtime,
       () => undefined,
     );
     nomad.fail("server-1");
-    await during(MINUTE);
-    expect([seconds(), watch.reading().failed]).toEqual([[], { "gvfx-gateway": 0 }]);
+    await runChecksFor(MINUTE);
+    expect([evaluationSeconds(), watch.collectMetrics().failed]).toEqual([[], { "gvfx-gateway": 0 }]);
     nomad.fail("server-2");
-    await during(MINUTE);
-    expect(seconds()).toEqual([60]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([60]);
   });
 
   test("the backup stream is expected only where its registered job admits it", async () => {
     const { TaskGroups } = renderJob(JOB_BUILDERS.backupStream(environment, pinned));
     Object.assign(nomad.job!, { TaskGroups });
-    nomad.collect(environment.dataPlane.node);
-    await during(MINUTE);
-    expect([seconds(), watch.reading().failed]).toEqual([[], { "gvfx-gateway": 0 }]);
+    nomad.garbageCollect(environment.dataPlane.node);
+    await runChecksFor(MINUTE);
+    expect([evaluationSeconds(), watch.collectMetrics().failed]).toEqual([[], { "gvfx-gateway": 0 }]);
     nomad.fail("server-2");
-    await during(SECOND);
-    expect(seconds()).toEqual([60]);
+    await runChecksFor(SECOND);
+    expect(evaluationSeconds()).toEqual([60]);
   });
 
   test("planted: an evaluation of a healthy job. None is requested in an hour", async () => {
-    await during(60 * MINUTE);
-    expect(seconds()).toEqual([]);
+    await runChecksFor(60 * MINUTE);
+    expect(evaluationSeconds()).toEqual([]);
   });
 
   test("detects a node without any allocation, since Nomad garbage-collects a failed one after an hour", async () => {
-    nomad.collect("server-2");
-    await during(MINUTE);
-    expect(seconds()).toEqual([0]);
+    nomad.garbageCollect("server-2");
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([0]);
     expect(log[0]).toContain("gvfx-gateway is not running on server-2: it has no allocation there");
     expect(nomad.newest("server-2").ClientStatus).toBe("running");
   });
@@ -113,10 +113,10 @@ describe("system job monitoring", () => {
   test("ignores a failed allocation that has been replaced, in any order of Nomad's list", async () => {
     nomad.fail("server-1");
     nomad.place("server-1");
-    await during(MINUTE);
+    await runChecksFor(MINUTE);
     nomad.allocations.reverse();
-    await during(MINUTE);
-    expect(seconds()).toEqual([]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([]);
   });
 
   test.each([
@@ -126,21 +126,21 @@ describe("system job monitoring", () => {
     ["drains", { Drain: true }],
   ])("planted: the node of the failed allocation %s: no evaluation until it recovers", async (_title, change) => {
     const node = nomad.nodes.get("server-1")!;
-    const well = { ...node };
+    const original = { ...node };
     nomad.fail("server-1");
     Object.assign(node, change);
-    await during(30 * MINUTE);
-    expect([seconds(), said, watch.reading().failed]).toEqual([[], [], { "gvfx-gateway": 0 }]);
-    Object.assign(node, well);
-    await during(MINUTE);
-    expect(seconds()).toEqual([1_800]);
+    await runChecksFor(30 * MINUTE);
+    expect([evaluationSeconds(), alerts, watch.collectMetrics().failed]).toEqual([[], [], { "gvfx-gateway": 0 }]);
+    Object.assign(node, original);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([1_800]);
   });
 
   test("a node that Nomad no longer lists also counts as unhealthy", async () => {
     nomad.fail("server-2");
     nomad.nodes.delete("server-2");
-    await during(MINUTE);
-    expect(seconds()).toEqual([]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([]);
   });
 
   test.each([
@@ -149,23 +149,23 @@ describe("system job monitoring", () => {
   ])("a job that %s is left alone", async (_title, change) => {
     Object.assign(nomad.job!, change);
     nomad.fail("server-1");
-    await during(MINUTE);
-    expect(seconds()).toEqual([]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([]);
   });
 
   test("replaces an allocation that an operator stopped, which Nomad does not do for a system job", async () => {
     Object.assign(nomad.newest("server-1"), { DesiredStatus: "stop", ClientStatus: "complete" });
-    await during(MINUTE);
-    expect(seconds()).toEqual([0]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([0]);
   });
 
   test("planted: a tight loop. Evaluations back off although an image that always fails creates a new allocation each time", async () => {
-    nomad.becomes = "failed";
+    nomad.newAllocationStatus = "failed";
     nomad.fail("server-1");
-    await during(45 * MINUTE);
-    expect(seconds()).toEqual([0, 30, 90, 210, 450, 930, 1_530, 2_130]);
+    await runChecksFor(45 * MINUTE);
+    expect(evaluationSeconds()).toEqual([0, 30, 90, 210, 450, 930, 1_530, 2_130]);
     // The operator is alerted after the third unsuccessful evaluation, and hourly after that.
-    expect(said).toEqual([
+    expect(alerts).toEqual([
       {
         severity: "critical",
         summary: expect.stringMatching(
@@ -174,14 +174,14 @@ describe("system job monitoring", () => {
         facts: expect.objectContaining({ job: "gvfx-gateway", node: "server-1", tries: 3 }),
       },
     ]);
-    await during(60 * MINUTE);
-    expect(said).toHaveLength(2);
+    await runChecksFor(60 * MINUTE);
+    expect(alerts).toHaveLength(2);
 
     // The image is fixed. The job counts as recovered after it has run for `longestPauseMs`, which also resets the
     // backoff.
-    nomad.becomes = "running";
-    await during(25 * MINUTE);
-    expect(said.slice(2)).toEqual([
+    nomad.newAllocationStatus = "running";
+    await runChecksFor(25 * MINUTE);
+    expect(alerts.slice(2)).toEqual([
       expect.objectContaining({
         severity: "info",
         summary: "gvfx-gateway has been running again on server-1 for 10 min",
@@ -189,35 +189,35 @@ describe("system job monitoring", () => {
     ]);
     nomad.evaluations.length = 0;
     const failedAt = now / SECOND;
-    nomad.becomes = "failed";
+    nomad.newAllocationStatus = "failed";
     nomad.fail("server-1");
-    await during(MINUTE);
-    expect(seconds()).toEqual([failedAt, failedAt + 30]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([failedAt, failedAt + 30]);
   });
 
   test("planted: the backoff resets too soon. It continues for an allocation that fails a minute after each start", async () => {
     for (let minute = 0; minute < 30; minute += 1) {
       if (nomad.newest("server-1").ClientStatus === "running") nomad.fail("server-1");
-      await during(MINUTE);
+      await runChecksFor(MINUTE);
     }
-    expect(seconds()).toEqual([0, 60, 120, 240, 480, 960, 1_560]);
+    expect(evaluationSeconds()).toEqual([0, 60, 120, 240, 480, 960, 1_560]);
   });
 
   test("two nodes that fail at once need only one evaluation", async () => {
     nomad.fail("server-1");
     nomad.fail("server-2");
-    await during(MINUTE);
-    expect(seconds()).toEqual([0]);
+    await runChecksFor(MINUTE);
+    expect(evaluationSeconds()).toEqual([0]);
     expect(log).toHaveLength(2);
   });
 
   test("a refused evaluation is not counted, is retried with the same backoff, and the alert includes the command", async () => {
     nomad.fail("server-1");
-    nomad.refuses = { POST: 403 };
-    await during(5 * MINUTE);
+    nomad.errorStatusByMethod = { POST: 403 };
+    await runChecksFor(5 * MINUTE);
     expect(server.requests.filter(({ method }) => method === "POST")).toHaveLength(4);
-    expect(watch.reading()).toEqual({ evaluations: { "gvfx-gateway": 0 }, failed: { "gvfx-gateway": 1 } });
-    expect(said).toEqual([
+    expect(watch.collectMetrics()).toEqual({ evaluations: { "gvfx-gateway": 0 }, failed: { "gvfx-gateway": 1 } });
+    expect(alerts).toEqual([
       expect.objectContaining({
         severity: "critical",
         summary: expect.stringContaining(
@@ -229,8 +229,8 @@ describe("system job monitoring", () => {
 
   test("an unreadable job is reported once, is not evaluated, and is absent from the metrics", async () => {
     nomad.fail("server-1");
-    nomad.refuses = { GET: 403 };
-    await during(MINUTE);
+    nomad.errorStatusByMethod = { GET: 403 };
+    await runChecksFor(MINUTE);
     expect(log).toEqual([
       "warning gvfx-gateway cannot be checked, so a failed allocation would not be replaced: GET of /v1/job/gvfx-gateway answered 403: the guardian's policy lacks this permission; deploy foundation",
     ]);
@@ -246,19 +246,19 @@ describe("system job monitoring", () => {
       versions: {},
       procedures: [],
     };
-    expect(metricsText({ ...none, systemJobs: watch.reading() })).not.toContain("failed_allocations{");
-    nomad.refuses = {};
-    await during(10 * SECOND);
-    expect(seconds()).toEqual([60]);
-    expect(metricsText({ ...none, systemJobs: watch.reading() })).toContain(
+    expect(formatMetrics({ ...none, systemJobs: watch.collectMetrics() })).not.toContain("failed_allocations{");
+    nomad.errorStatusByMethod = {};
+    await runChecksFor(10 * SECOND);
+    expect(evaluationSeconds()).toEqual([60]);
+    expect(formatMetrics({ ...none, systemJobs: watch.collectMetrics() })).toContain(
       '# TYPE gvfx_guardian_evaluations_total counter\ngvfx_guardian_evaluations_total{job="gvfx-gateway"} 1\n',
     );
   });
 
   test("checks keep their minimum interval, and never overlap", async () => {
-    await Promise.all([watch.look(), watch.look()]);
+    await Promise.all([watch.check(), watch.check()]);
     now += SETTINGS.lookIntervalMs - 1;
-    await watch.look();
+    await watch.check();
     expect(server.requests).toHaveLength(3);
   });
 });

@@ -1,19 +1,22 @@
-import { judge, overall, type Sample, type Trigger } from "../../runtime/guardian/verdict";
+import { evaluateTrigger, combineVerdicts, type Sample, type Trigger } from "../../runtime/guardian/verdict";
 import { environment } from "../jobs/worked-example";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const TRIGGER: Trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 20, missingData: "inconclusive" };
 
 /** Builds probe samples one second apart, ending at `NOW`. */
-const probes = (well: number, ill: number): Sample[] =>
-  Array.from({ length: well + ill }, (_, i) => ({ at: NOW - (well + ill - 1 - i) * 1_000, error: i < ill }));
+const probes = (successes: number, errors: number): Sample[] =>
+  Array.from({ length: successes + errors }, (_, i) => ({
+    at: NOW - (successes + errors - 1 - i) * 1_000,
+    error: i < errors,
+  }));
 const missing = (n: number): Sample[] =>
   Array.from({ length: n }, (_, i) => ({ at: NOW - (n - 1 - i) * 1_000, missing: "answered 401" }));
 
 describe("a ratio", () => {
   test("passes at the threshold, and fails with one more error", () => {
-    expect(judge(TRIGGER, probes(95, 5), NOW)).toMatchObject({ verdict: "pass", value: 0.05 });
-    expect(judge(TRIGGER, probes(94, 6), NOW)).toMatchObject({
+    expect(evaluateTrigger(TRIGGER, probes(95, 5), NOW)).toMatchObject({ verdict: "pass", value: 0.05 });
+    expect(evaluateTrigger(TRIGGER, probes(94, 6), NOW)).toMatchObject({
       verdict: "fail",
       value: 0.06,
       reason: "0.06 is more than 0.05 in 300 s",
@@ -21,39 +24,45 @@ describe("a ratio", () => {
   });
 
   test("is inconclusive with one sample too few, even if all are errors", () => {
-    expect(judge(TRIGGER, probes(0, 19), NOW)).toMatchObject({ verdict: "inconclusive", value: null, attempted: 19 });
-    expect(judge(TRIGGER, probes(0, 20), NOW).verdict).toBe("fail");
-    expect(judge(TRIGGER, probes(20, 0), NOW).verdict).toBe("pass");
+    expect(evaluateTrigger(TRIGGER, probes(0, 19), NOW)).toMatchObject({
+      verdict: "inconclusive",
+      value: null,
+      attempted: 19,
+    });
+    expect(evaluateTrigger(TRIGGER, probes(0, 20), NOW).verdict).toBe("fail");
+    expect(evaluateTrigger(TRIGGER, probes(20, 0), NOW).verdict).toBe("pass");
   });
 
   test("is inconclusive before any request was made", () => {
     for (const missingData of ["inconclusive", "fail"] as const)
-      expect(judge({ ...TRIGGER, missingData }, [], NOW).verdict).toBe("inconclusive");
+      expect(evaluateTrigger({ ...TRIGGER, missingData }, [], NOW).verdict).toBe("inconclusive");
   });
 
   test("follows the trigger's missingData setting if requests returned no data", () => {
-    expect(judge(TRIGGER, missing(20), NOW)).toMatchObject({
+    expect(evaluateTrigger(TRIGGER, missing(20), NOW)).toMatchObject({
       verdict: "inconclusive",
       answered: 0,
       attempted: 20,
       reason: expect.stringContaining("answered 401"),
     });
-    expect(judge({ ...TRIGGER, missingData: "fail" }, missing(20), NOW).verdict).toBe("fail");
-    expect(judge({ ...TRIGGER, missingData: "fail" }, [...missing(20), ...probes(20, 0)], NOW).verdict).toBe("pass");
+    expect(evaluateTrigger({ ...TRIGGER, missingData: "fail" }, missing(20), NOW).verdict).toBe("fail");
+    expect(evaluateTrigger({ ...TRIGGER, missingData: "fail" }, [...missing(20), ...probes(20, 0)], NOW).verdict).toBe(
+      "pass",
+    );
   });
 
   test("a sample counts until it is as old as the window", () => {
     const old: Sample = { at: NOW - 300_000, error: true };
     const trigger = { ...TRIGGER, minimumSamples: 1 };
-    expect(judge(trigger, [old], NOW).verdict).toBe("inconclusive");
-    expect(judge(trigger, [{ ...old, at: old.at + 1 }], NOW).verdict).toBe("fail");
+    expect(evaluateTrigger(trigger, [old], NOW).verdict).toBe("inconclusive");
+    expect(evaluateTrigger(trigger, [{ ...old, at: old.at + 1 }], NOW).verdict).toBe("fail");
   });
 });
 
 describe("a count", () => {
   const trigger: Trigger = { windowMs: 600_000, threshold: 1, minimumSamples: 1, missingData: "inconclusive" };
   test("passes at the threshold, fails above it, and treats zero as a value", () => {
-    const at = (count: number) => judge(trigger, [{ at: NOW, count }], NOW);
+    const at = (count: number) => evaluateTrigger(trigger, [{ at: NOW, count }], NOW);
     expect([at(0), at(1), at(2)].map(({ verdict, value }) => [verdict, value])).toEqual([
       ["pass", 0],
       ["pass", 1],
@@ -62,7 +71,7 @@ describe("a count", () => {
   });
   test("comes from the newest read that returned data", () => {
     expect(
-      judge(
+      evaluateTrigger(
         trigger,
         [
           { at: NOW - 3, count: 9 },
@@ -88,15 +97,15 @@ test.each(Object.entries(environment.cutover.rollback))(
             ) as [number, number]),
           )
         : [{ at: NOW, count: threshold + Number(over) }];
-    expect(judge(trigger, side(false), NOW).verdict).toBe("pass");
-    expect(judge(trigger, side(true), NOW).verdict).toBe("fail");
-    expect(judge(trigger, [], NOW).verdict).toBe("inconclusive");
+    expect(evaluateTrigger(trigger, side(false), NOW).verdict).toBe("pass");
+    expect(evaluateTrigger(trigger, side(true), NOW).verdict).toBe("fail");
+    expect(evaluateTrigger(trigger, [], NOW).verdict).toBe("inconclusive");
   },
 );
 
 test("the overall verdict fails if any trigger fails, and passes only if all pass", () => {
-  expect(overall(["pass", "inconclusive", "fail"])).toBe("fail");
-  expect(overall(["pass", "inconclusive"])).toBe("inconclusive");
-  expect(overall(["pass", "pass"])).toBe("pass");
-  expect(overall([])).toBe("inconclusive");
+  expect(combineVerdicts(["pass", "inconclusive", "fail"])).toBe("fail");
+  expect(combineVerdicts(["pass", "inconclusive"])).toBe("inconclusive");
+  expect(combineVerdicts(["pass", "pass"])).toBe("pass");
+  expect(combineVerdicts([])).toBe("inconclusive");
 });

@@ -1,14 +1,14 @@
 /** Which observations pass the first deploy's health check. */
-import { findDeployProblems } from "../../scripts/health/deployed";
-import type { PlatformSeen } from "../../scripts/health/status/report";
+import { findDeployProblems } from "../../scripts/health/post-deploy-check";
+import type { ObservedPlatform } from "../../scripts/health/status/report";
 import { commandHints } from "../../scripts/systems/connect";
 import { assessLease } from "../../scripts/worker/assess";
-import { leaseCommands } from "../../scripts/worker/lease-access";
-import type { LeaseSeen } from "../../scripts/worker/read-lease";
+import { leaseCommandHints } from "../../scripts/worker/lease-access";
+import type { LeaseObservation } from "../../scripts/worker/read-lease";
 import { environment } from "../jobs/worked-example";
 
-function beforeCutover(unleased: LeaseSeen["unleased"]): PlatformSeen {
-  const lease: LeaseSeen = {
+function beforeCutover(unleased: LeaseObservation["unleased"]): ObservedPlatform {
+  const lease: LeaseObservation = {
     names: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
     owner: { value: "legacy", index: 1, untouched: true },
     lease: { session: undefined, who: undefined, index: 1 },
@@ -26,14 +26,14 @@ function beforeCutover(unleased: LeaseSeen["unleased"]): PlatformSeen {
     },
     consul: { value: { leader: "100.64.0.11:8300", servers: undefined, failingAllocations: new Set() } },
     gateways: [{ node: "server-1", problem: undefined }],
-    lease: { value: assessLease(lease, leaseCommands(environment)) },
+    lease: { value: assessLease(lease, leaseCommandHints(environment)) },
     expected: { namespace: "gvfx", nomadServers: 1, nodes: ["server-1"], consulServers: 3, jobs: [] },
   };
 }
-const problemsOf = (seen: PlatformSeen): string[] =>
+const problemsOf = (seen: ObservedPlatform): string[] =>
   findDeployProblems(seen, commandHints(environment)).map(({ what }) => what);
 
-test.each<[string, LeaseSeen["unleased"]]>([
+test.each<[string, LeaseObservation["unleased"]]>([
   ["trades without the lease", ["process 12"]],
   ["runs no worker", []],
   ["is unreachable", { problem: "connection timed out" }],

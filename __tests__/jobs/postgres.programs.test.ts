@@ -11,7 +11,7 @@ describeUnless(postgresMissing(), "two replicas that create the app's schema at 
     server = await PostgresServer.create();
     // The task runs at every start of the job.
     for (let start = 0; start < 2; start++)
-      server.roles({ CONVEX_DB_PASSWORD: "a", APP_DB_PASSWORD: "b", BACKUP_DB_PASSWORD: "c" });
+      server.createRoles({ CONVEX_DB_PASSWORD: "a", APP_DB_PASSWORD: "b", BACKUP_DB_PASSWORD: "c" });
   });
   afterAll(() => server?.destroy());
 

@@ -15,7 +15,7 @@ import { VaultWorkloads } from "../../constructs/secrets/vault-workloads";
 import { JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
-import { templateWords } from "../../scripts/deploy/diff/texts";
+import { describeTemplateChange } from "../../scripts/deploy/diff/value-changes";
 import { declareStacks, synthesizeGuarded } from "../../synth";
 import { colocated } from "../environments/colocated";
 import { everything, pinned, withoutVault } from "./worked-example";
@@ -80,10 +80,9 @@ test("the backup has no settings for a snapshot of Vault", () => {
 
 test("gvfx diff names the secrets that a template starts to read, optional ones included", () => {
   const reading = (...fields: string[]): string => secretEnvTemplate(withoutVault, JOBS.guardian, fields).data;
-  expect(templateWords("secrets.env", reading("ALERT_URL"), reading("ALERT_URL", "ALERT_TOKEN", "API_TOKEN"))).toEqual([
-    "reads secret secrets/app/api-token (API_TOKEN)",
-    "reads ALERT_TOKEN of secret secrets/ops/alert",
-  ]);
+  expect(
+    describeTemplateChange("secrets.env", reading("ALERT_URL"), reading("ALERT_URL", "ALERT_TOKEN", "API_TOKEN")),
+  ).toEqual(["reads secret secrets/app/api-token (API_TOKEN)", "reads ALERT_TOKEN of secret secrets/ops/alert"]);
 });
 
 test("a snapshot of Vault is refused in an environment without Vault", () => {

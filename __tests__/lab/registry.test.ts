@@ -91,7 +91,7 @@ test("an image that was not built is named, and the lock file stays as it was", 
 
 test("missing official images are listed all at once, with how to obtain them", async () => {
   await expect(
-    registry({ ...lab.sources, postgres: "postgres:missing", haproxy: "haproxy:missing" }).fetchSources(
+    registry({ ...lab.sources, postgres: "postgres:missing", haproxy: "haproxy:missing" }).pullMissingImages(
       () => undefined,
     ),
   ).rejects.toThrow(/^2 .*: postgres:missing, haproxy:missing\n.*docker load/);

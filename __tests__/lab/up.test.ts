@@ -1,15 +1,15 @@
 import { problem } from "../command/problem";
 import { SECRETS } from "../../contracts/secrets";
 import { loadEnvironment } from "../../environments/load";
-import { appSourceOf, appSources } from "../../scripts/lab/app-source";
-import { timingsTable } from "../../scripts/lab/command";
-import { operatorRepository } from "../../scripts/lab/registry";
+import { readAppSource, sourceImagesByRole } from "../../scripts/lab/app-source";
+import { formatTimingsTable } from "../../scripts/lab/command";
+import { loopbackRepository } from "../../scripts/lab/registry";
 import { run, RunFailed } from "../../scripts/systems/run";
-import { labSecrets } from "../../scripts/lab/secrets";
+import { generateLabSecrets } from "../../scripts/lab/secrets";
 import { createLogReporter } from "../../scripts/procedure/reporter";
 import { runProcedure } from "../../scripts/procedure/runner";
 import type { Steps } from "../../scripts/procedure/step";
-import { partsTable } from "../../scripts/lab/up";
+import { formatComponentsTable } from "../../scripts/lab/up";
 import { requireLab } from "../../scripts/systems/connect";
 import { environment as production } from "../jobs/worked-example";
 
@@ -90,7 +90,7 @@ describe("a program that fails", () => {
 });
 
 describe("secrets of the lab", () => {
-  const secrets = labSecrets(environment);
+  const secrets = generateLabSecrets(environment);
 
   test("every secret that a job requires has a value, and every path that a job reads exists", () => {
     for (const { field, path, required, readers } of SECRETS.filter((s) => s.readers.length > 0)) {
@@ -110,50 +110,55 @@ describe("secrets of the lab", () => {
 
   test("Convex's instance secret is 32 bytes of hex, and no two labs share one", () => {
     expect(secrets.get("data/convex")!.INSTANCE_SECRET).toMatch(/^[0-9a-f]{64}$/);
-    expect(labSecrets(environment).get("data/convex")).not.toEqual(secrets.get("data/convex"));
+    expect(generateLabSecrets(environment).get("data/convex")).not.toEqual(secrets.get("data/convex"));
   });
 });
 
 test("the operator pushes to the registry's port on loopback, and nodes pull by its address", () => {
-  expect(operatorRepository(environment.images.backend, environment.images.registry, lab)).toBe(
+  expect(loopbackRepository(environment.images.backend, environment.images.registry, lab)).toBe(
     "127.0.0.1:15000/tv-goldviewfx-backend",
   );
-  expect(() => operatorRepository("x", environment.images.registry, { ...lab, published: [] })).toThrow(
+  expect(() => loopbackRepository("x", environment.images.registry, { ...lab, published: [] })).toThrow(
     /lab\.published/,
   );
 });
 
 describe("the real app", () => {
   test("replaces the named doubles, or all three", () => {
-    expect(appSourceOf({})).toBeUndefined();
-    expect(appSources(lab, appSourceOf({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }))).toMatchObject({
+    expect(readAppSource({})).toBeUndefined();
+    expect(
+      sourceImagesByRole(lab, readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" })),
+    ).toMatchObject({
       backend: "tv-goldviewfx-backend:app-source",
       frontend: lab.sources.frontend,
     });
-    expect(appSources(lab, appSourceOf({ GVFX_APP_SOURCE: "/src/app" }))).toMatchObject({
+    expect(sourceImagesByRole(lab, readAppSource({ GVFX_APP_SOURCE: "/src/app" }))).toMatchObject({
       rlService: "tv-goldviewfx-rl-service:app-source",
       postgres: lab.sources.postgres,
     });
   });
 
   test("an image that it does not have is refused", () => {
-    expect(() => appSourceOf({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend,workers" })).toThrow(
+    expect(() => readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend,workers" })).toThrow(
       /GVFX_APP_IMAGES .* workers, .* backend, frontend, rl-service$/,
     );
   });
 
   test("the real Convex runs the functions of a checkout", () => {
-    expect(() => appSourceOf({ GVFX_LAB_CONVEX: "official" })).toThrow(problem("convex-without-app"));
-    const source = appSourceOf({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "", GVFX_LAB_CONVEX: "official" });
-    expect(appSources(lab, source)).toEqual({ ...lab.sources, convex: expect.stringContaining("/convex-backend:") });
-    expect(partsTable(lab, source)).toMatch(/Convex +real .*\/src\/app$/m);
+    expect(() => readAppSource({ GVFX_LAB_CONVEX: "official" })).toThrow(problem("convex-without-app"));
+    const source = readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "", GVFX_LAB_CONVEX: "official" });
+    expect(sourceImagesByRole(lab, source)).toEqual({
+      ...lab.sources,
+      convex: expect.stringContaining("/convex-backend:"),
+    });
+    expect(formatComponentsTable(lab, source)).toMatch(/Convex +real .*\/src\/app$/m);
   });
 
   test("the parts table lists exactly the parts built from source as real", () => {
-    const said = partsTable(lab, appSourceOf({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }));
+    const said = formatComponentsTable(lab, readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }));
     expect(said).toMatch(/api, worker +real, .* \/src\/app$/m);
     expect(said).toMatch(/frontend, rl-service +doubles/);
-    expect(partsTable(lab)).toMatch(/api, frontend, rl-service, worker +doubles/);
+    expect(formatComponentsTable(lab)).toMatch(/api, frontend, rl-service, worker +doubles/);
   });
 });
 
@@ -162,5 +167,5 @@ test("any other environment is not a lab", () => {
 });
 
 test("timings are a Markdown table", () => {
-  expect(timingsTable([{ title: "lab", seconds: 12.34 }])).toBe("| step | seconds |\n|---|---|\n| lab | 12.3 |");
+  expect(formatTimingsTable([{ title: "lab", seconds: 12.34 }])).toBe("| step | seconds |\n|---|---|\n| lab | 12.3 |");
 });

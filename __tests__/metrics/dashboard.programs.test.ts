@@ -5,7 +5,7 @@ import { extname } from "node:path";
 import { dashboardFiles } from "../../constructs/metrics/dashboard-files";
 import { screen } from "../../constructs/metrics/screen";
 import { captureDashboard } from "../../scripts/build/screenshot/capture";
-import { CHROMIUM, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { environment } from "../jobs/worked-example";
 import { describeUnless } from "../systems/terraform/terraform";
 
@@ -67,7 +67,7 @@ test.each([
   await expect(captureDashboard(address)).rejects.toMatchObject({ id, message: expect.stringContaining("\nFix: ") });
 });
 
-describeUnless(CHROMIUM ? undefined : "Chromium is not installed", "in Chromium", () => {
+describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "in Chromium", () => {
   test("the page leads with the state, fits its graphs to the data, and turns unknown when Prometheus fails", async () => {
     const browser = await launchChromium();
     try {

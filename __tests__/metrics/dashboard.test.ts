@@ -1,8 +1,8 @@
 /** Tests the dashboard's status cards, time axis and event detection. */
 import { screen, type Mark } from "../../constructs/metrics/screen";
 import { formatDuration, formatTicks, formatTime } from "../../runtime/dashboard/format";
-import { judgeState, type Sample } from "../../runtime/dashboard/state";
-import { findEvents, fitWindow, type Series } from "../../runtime/dashboard/timeline";
+import { buildStatusCards, type Sample } from "../../runtime/dashboard/state";
+import { findEvents, fitTimeWindow, type Series } from "../../runtime/dashboard/timeline";
 import { environment } from "../jobs/worked-example";
 
 const { state } = screen(environment);
@@ -12,7 +12,7 @@ const byNode = (values: Record<string, number>): Sample[] =>
 
 describe("current state", () => {
   test("without data, every card is unknown", () => {
-    expect(judgeState(state, {}).map(({ title, level }) => [title, level])).toEqual([
+    expect(buildStatusCards(state, {}).map(({ title, level }) => [title, level])).toEqual([
       ["Trading", "unknown"],
       ["Worker", "unknown"],
       ["Nodes", "unknown"],
@@ -23,11 +23,11 @@ describe("current state", () => {
   test("a halt shows its time and reason", () => {
     const halt = [sample(1, { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" })];
     const detail = `Since ${formatTime(Date.UTC(2026, 10, 26, 3) / 1_000)}: bad fills`;
-    expect(judgeState(state, { halt })[0]).toMatchObject({ level: "warning", value: "Halted", detail });
+    expect(buildStatusCards(state, { halt })[0]).toMatchObject({ level: "warning", value: "Halted", detail });
   });
 
   test("trading is healthy only without a halt and without the kill switch", () => {
-    const levelOf = (killSwitch: Sample[]) => judgeState(state, { halt: [sample(0)], killSwitch })[0].level;
+    const levelOf = (killSwitch: Sample[]) => buildStatusCards(state, { halt: [sample(0)], killSwitch })[0].level;
     expect([levelOf([]), levelOf([sample(1)])]).toEqual(["healthy", "warning"]);
   });
 
@@ -44,7 +44,7 @@ describe("current state", () => {
     [["nomad", "legacy"], { a: 1 }, "unknown", "Running on a"],
   ])("worker with owner %j and lease %j is %s", (owners, active, level, value) => {
     const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
-    expect(judgeState(state, { owner, worker: byNode(active) })[1]).toMatchObject({ level, value });
+    expect(buildStatusCards(state, { owner, worker: byNode(active) })[1]).toMatchObject({ level, value });
   });
 
   test.each<[up: Record<string, number>, level: string, value: string]>([
@@ -52,7 +52,7 @@ describe("current state", () => {
     [{ "server-1": 1, "server-2": 1, stranger: 1 }, "unknown", "2 of 3 up"],
     [{ "server-1": 1, "server-2": 0 }, "critical", "1 of 3 up"],
   ])("nodes %j are %s", (up, level, value) => {
-    expect(judgeState(state, { nodes: byNode(up) })[2]).toMatchObject({ level, value });
+    expect(buildStatusCards(state, { nodes: byNode(up) })[2]).toMatchObject({ level, value });
   });
 
   test.each([
@@ -61,7 +61,7 @@ describe("current state", () => {
     [state.maxLagSeconds + 1, "critical"],
     [NaN, "unknown"],
   ])("a backup lag of %d s is %s", (lag, level) => {
-    expect(judgeState(state, { backupLag: [sample(lag)] })[3].level).toBe(level);
+    expect(buildStatusCards(state, { backupLag: [sample(lag)] })[3].level).toBe(level);
   });
 });
 
@@ -76,7 +76,7 @@ describe("time axis", () => {
     // A negative data age occurs when the browser's clock is behind Prometheus' clock.
     [21_600, -30, 60, 15],
   ])("a range of %d s with %s s of data spans %d s", (range, dataAge, length, step) => {
-    const window = fitWindow({ now, range, points: 300, firstSample: dataAge && now - dataAge });
+    const window = fitTimeWindow({ now, range, points: 300, firstSample: dataAge && now - dataAge });
     expect([window.to - window.from, window.step]).toEqual([length, step]);
     expect(now - window.to).toBe(now % step);
   });

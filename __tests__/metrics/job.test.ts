@@ -13,8 +13,8 @@ test("planted: Prometheus scrapes no service that waits for open connections to 
     .map((build) => build(environment, pinned))
     .filter(({ group }) => JSON.stringify(group).includes(DRAIN_SCRIPT_PATH));
   expect(drained.map(({ id }) => id)).toEqual(["gvfx-api"]);
-  const asked = MEASURED.map(({ service }) => service);
-  for (const { id } of drained) for (const service of servicesOf(id)) expect(asked).not.toContain(service);
+  const scrapedServices = MEASURED.map(({ service }) => service);
+  for (const { id } of drained) for (const service of servicesOf(id)) expect(scrapedServices).not.toContain(service);
 });
 
 test("Prometheus's own templates reach it unchanged by Nomad", () => {

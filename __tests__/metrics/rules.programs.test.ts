@@ -16,12 +16,12 @@ const environment = parseEnvironment("production", {
   egress: { addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] },
 });
 
-interface Case {
+interface AlertCase {
   /** Input series that must trigger the alert, in promtool's notation with one value per minute. */
   readonly fault: Readonly<Record<string, string>>;
-  readonly well: Readonly<Record<string, string>>;
+  readonly healthy: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;
-  readonly says: string;
+  readonly summary: string;
 }
 
 const WORKER = { 'gvfx_worker_lease_phase{phase="active",node="server-1"}': "1x30" };
@@ -30,71 +30,71 @@ const requests = (errors: string): Record<string, string> => ({
   'haproxy_frontend_http_responses_total{proxy="api",code="5xx"}': errors,
 });
 
-const CASES: Readonly<Record<string, Case>> = {
+const CASES: Readonly<Record<string, AlertCase>> = {
   Outage: {
     fault: { 'gvfx_guardian_outage{finding="consul"}': "1x30" },
-    well: { gvfx_guardian_rounds_total: "0+6x30" },
+    healthy: { gvfx_guardian_rounds_total: "0+6x30" },
     labels: { finding: "consul" },
-    says: "Outage: consul",
+    summary: "Outage: consul",
   },
   NodeAway: {
     fault: { 'up{job="nomad",node="server-2"}': "0x30" },
-    well: { 'up{job="nomad",node="server-2"}': "1x30" },
+    healthy: { 'up{job="nomad",node="server-2"}': "1x30" },
     labels: { job: "nomad", node: "server-2" },
-    says: "server-2 is unreachable: Nomad loses quorum if another server fails",
+    summary: "server-2 is unreachable: Nomad loses quorum if another server fails",
   },
   FeedsSilent: {
     fault: { ...WORKER, 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
     // Stale feeds without an active worker must not fire this alert: the guardian reports the missing worker instead.
-    well: { 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
+    healthy: { 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
     labels: {},
-    says: "Stale feeds while the worker is running: 1",
+    summary: "Stale feeds while the worker is running: 1",
   },
   OrdersFailed: {
     fault: { 'gvfx_orders_count{status="failed"}': "0x19 1x10" },
-    well: { 'gvfx_orders_count{status="failed"}': "7x30" },
+    healthy: { 'gvfx_orders_count{status="failed"}': "7x30" },
     labels: { status: "failed" },
-    says: "Failed orders in the last 10 minutes: 1",
+    summary: "Failed orders in the last 10 minutes: 1",
   },
   AddressUnknown: {
     fault: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "0x30" },
-    well: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "1x30" },
+    healthy: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "1x30" },
     labels: { node: "server-2" },
-    says: "server-2 has a public address that is not in egress.addresses: no worker can run there",
+    summary: "server-2 has a public address that is not in egress.addresses: no worker can run there",
   },
   ErrorsForUsers: {
     fault: requests("0+60x30"),
-    well: requests("0+6x30"),
+    healthy: requests("0+6x30"),
     labels: {},
-    says: "10% of user requests fail with a 5xx status",
+    summary: "10% of user requests fail with a 5xx status",
   },
   DiskFull: {
     fault: { 'nomad_client_host_disk_used_percent{node="server-1",disk="/dev/sda1"}': "91x30" },
-    well: { 'nomad_client_host_disk_used_percent{node="server-1",disk="/dev/sda1"}': "60x30" },
+    healthy: { 'nomad_client_host_disk_used_percent{node="server-1",disk="/dev/sda1"}': "60x30" },
     labels: { node: "server-1", disk: "/dev/sda1" },
-    says: "/dev/sda1 on server-1 is 91 % full",
+    summary: "/dev/sda1 on server-1 is 91 % full",
   },
   ConnectionsUsedUp: {
     fault: { gvfx_postgres_connections: "95x30" },
-    well: { gvfx_postgres_connections: "60x30" },
+    healthy: { gvfx_postgres_connections: "60x30" },
     labels: {},
-    says: "95 of Postgres' 100 connections are in use",
+    summary: "95 of Postgres' 100 connections are in use",
   },
   CertificateEnds: {
     fault: { 'nomad_agent_tls_cert_expiration_seconds{node="witness"}': "864000x30" },
-    well: { 'nomad_agent_tls_cert_expiration_seconds{node="witness"}': "8640000x30" },
+    healthy: { 'nomad_agent_tls_cert_expiration_seconds{node="witness"}': "8640000x30" },
     labels: { node: "witness" },
-    says: "Nomad's certificate on witness expires in 10d 0h 0m 0s",
+    summary: "Nomad's certificate on witness expires in 10d 0h 0m 0s",
   },
 };
 
-const missing = spawnSync("promtool", ["--version"]).status === 0 ? undefined : "promtool is not installed";
+const promtoolMissing = spawnSync("promtool", ["--version"]).status === 0 ? undefined : "promtool is not installed";
 
 test("every alert has a case", () => {
   expect(Object.keys(CASES).sort()).toEqual([...new Set(alertRules(environment).map(({ alert }) => alert))].sort());
 });
 
-describeUnless(missing, "alerts", () => {
+describeUnless(promtoolMissing, "alerts", () => {
   let folder: string;
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-rules-"));
@@ -102,15 +102,15 @@ describeUnless(missing, "alerts", () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test.each(Object.entries(CASES))("%s", (alertname, { fault, well, labels, says }) => {
+  test.each(Object.entries(CASES))("%s", (alertname, { fault, healthy: well, labels, summary: says }) => {
     const { severity, help } = alertRules(environment).find(({ alert }) => alert === alertname)!;
-    const told = { exp_labels: { severity, ...labels }, exp_annotations: { summary: says, help } };
+    const expectedAlert = { exp_labels: { severity, ...labels }, exp_annotations: { summary: says, help } };
     const run = (series: Readonly<Record<string, string>>, exp_alerts: readonly object[]) => ({
       interval: "1m",
       input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
       alert_rule_test: [{ eval_time: "20m", alertname, exp_alerts }],
     });
-    expectPromtoolPasses([run(fault, [told]), run(well, [])]);
+    expectPromtoolPasses([run(fault, [expectedAlert]), run(well, [])]);
   });
 
   test("the dashboard's current state ignores a series that is no longer scraped", () => {

@@ -11,10 +11,10 @@ import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet } from "../..
 import { labExistingMachines } from "../../environments/lab-existing";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
-import { envFile, legacyEnvironment } from "../../lab/doubles/legacy/environment";
+import { formatEnvFile, legacyEnvironment } from "../../lab/doubles/legacy/environment";
 import { readLegacySettings } from "../../scripts/migration/legacy-settings";
 import { hostCommands } from "../../scripts/systems/legacy/connect";
-import { legacyHost } from "../../scripts/systems/legacy/host";
+import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import { compareSettings, type SettingDifference, type Variables } from "../../scripts/systems/legacy/settings/compare";
 import { formatDifferences } from "../../scripts/systems/legacy/settings/report";
 import { FakeWorld, KEPT_LINE } from "./data-move/fake-world";
@@ -149,7 +149,7 @@ describe("the env files of a checkout", () => {
     }
     const run = async (input: string): Promise<string[]> =>
       execFileSync("sh", ["-s"], { input, encoding: "utf8" }).split("\n");
-    return readLegacySettings(legacyHost({ ...hostCommands(of), checkout }, run), of.dataMove.envFiles);
+    return readLegacySettings(createLegacyHostClient({ ...hostCommands(of), checkout }, run), of.dataMove.envFiles);
   }
 
   const TEXT = "OPENAI_MODEL=gpt-4o\nexport OPENROUTER_TITLE='Café desk' # a comment\nOCR_ENABLED=\nTZ=UTC\n";
@@ -196,8 +196,8 @@ describe("the env files of a checkout", () => {
         "0".repeat(64),
       );
       const files = {
-        "backend/.env": envFile({ ...backend, LAB_TICK_FOLDER: "/var/tmp" }),
-        "frontend/.env.local": envFile(frontend),
+        "backend/.env": formatEnvFile({ ...backend, LAB_TICK_FOLDER: "/var/tmp" }),
+        "frontend/.env.local": formatEnvFile(frontend),
       };
       expect(compareSettings(await read(files, of), of)).toEqual([]);
     },

@@ -9,8 +9,8 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Duration, port } from "../../contracts/units";
-import { parseWriters, writersScript } from "../../scripts/migration/cutover/world/writers";
-import { legacyHost } from "../../scripts/systems/legacy/host";
+import { parseWorkerList, workerListScript } from "../../scripts/migration/cutover/world/worker-list";
+import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import { runScript } from "../../scripts/systems/ssh";
 
 const DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
@@ -36,7 +36,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       return runScript(TARGET, script, { variables: { HOME: home, SHELL: shell, PATH } });
     };
     const host = (worker = "./start.sh") =>
-      legacyHost(
+      createLegacyHostClient(
         {
           checkout: "link",
           pidFiles: { worker: "worker.pid", api: "api.pid" },
@@ -98,9 +98,9 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       await once(exchange, "connection");
       exchange.close();
       const count = async (...hosts: string[]) => {
-        const lines = await run(`echo\n${writersScript(hosts)}`);
+        const lines = await run(`echo\n${workerListScript(hosts)}`);
         const own = lines.filter((line) => !line.startsWith("worker") || line.startsWith(`worker ${pid} `));
-        return parseWriters(own, "here").map(({ exchangeSockets }) => exchangeSockets);
+        return parseWorkerList(own, "here").map(({ exchangeSockets }) => exchangeSockets);
       };
       expect([await count("localhost"), await count("127.0.0.2"), await count()]).toEqual([[1], [0], [undefined]]);
     });

@@ -1,6 +1,6 @@
-import { findUnwritableKeys } from "../../scripts/migration/key-rights";
+import { findUnwritableKeys } from "../../scripts/migration/key-permissions";
 import { UnexpectedResponse } from "../../scripts/systems/http";
-import { programsOf } from "../../scripts/systems/legacy/readiness";
+import { parseProgramNames } from "../../scripts/systems/legacy/readiness";
 
 test.each([
   ["systemctl --user start gvfx-worker", ["systemctl"]],
@@ -9,7 +9,7 @@ test.each([
   ["set -a; . ./env; tool-of-that-file", ["set"]],
   ["bash -c 'command -v lsof >/dev/null || { echo no; exit 1; }'", ["lsof", "bash"]],
   ['"$HOME/bin/start" now', []],
-])("the programs of %s", (command, programs) => expect(programsOf(command)).toEqual(programs));
+])("the programs of %s", (command, programs) => expect(parseProgramNames(command)).toEqual(programs));
 
 test("a key is unwritable when Consul denies it, and unknown when Consul fails", async () => {
   const kv = {

@@ -5,8 +5,8 @@ import { trackDowntime } from "../../scripts/deploy/claim";
 import { rotateSecrets } from "../../scripts/keys/secrets/rotate";
 import type { HeldClaim } from "../../scripts/procedure/claims";
 import { connect } from "../../scripts/systems/connect";
-import { giveWorker } from "../../scripts/worker/give";
-import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
+import { handOverWorker } from "../../scripts/worker/handover";
+import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
 import { environment } from "../jobs/worked-example";
 import { JobsDouble } from "../keys/secrets/jobs-double";
 import { KeyValueDouble } from "../keys/secrets/vault-double";
@@ -70,8 +70,8 @@ test.each([
   [["process 12"], ["release"]],
 ])("a hand-over declares it only if it changes the owner (legacy workers: %j)", async (unleased, expected) => {
   const operator = await new Operator().start();
-  await giveWorker(leaseAccess(connect(operator.env, operator.variables, () => "ca")).sources, "nomad", {
-    commands: leaseCommands(operator.env),
+  await handOverWorker(leaseAccess(connect(operator.env, operator.variables, () => "ca")).sources, "nomad", {
+    commands: leaseCommandHints(operator.env),
     legacyWorkerStopped: true,
     timeout: Duration.ms(1),
     claim: async () => held,

@@ -2,12 +2,12 @@
 import { existsSync, readdirSync } from "node:fs";
 import { JOBS } from "../../contracts/services";
 import { silentProgress } from "../../scripts/command/progress";
-import { RESTORE, runRestore } from "../../scripts/data/restore/procedure";
+import { RESTORE_CLAIM_ID, runRestore } from "../../scripts/data/restore/procedure";
 import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
 import { rotateCommand } from "../../scripts/keys/rotation/command";
 import { restartJobs, rotateSecrets } from "../../scripts/keys/secrets/rotate";
-import type { Direction } from "../../scripts/migration/cutover/entry";
-import { CUTOVER } from "../../scripts/migration/cutover/half-done";
+import type { Direction } from "../../scripts/migration/cutover/ledger-entry";
+import { CUTOVER_CLAIM_ID } from "../../scripts/migration/cutover/half-done";
 import { replayLedger } from "../../scripts/migration/cutover/state";
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../scripts/migration/data-move/state";
@@ -73,7 +73,7 @@ function cutover(direction: Direction): Scenario {
       if (killed) ledger.holder = undefined;
       const state = replayLedger(await ledger.entries());
       const to = undo && state.plan ? "roll-back" : direction;
-      if (state.finished && state.plan?.direction === to) await current.claims.end(CUTOVER);
+      if (state.finished && state.plan?.direction === to) await current.claims.end(CUTOVER_CLAIM_ID);
       else expect(await run(to)).toEqual({ outcome: "finished" });
       const side = to === "forward" ? "nomad" : "legacy";
       expect([await world.lease.holder(), world.traffic_, world.most, ledger.holder]).toEqual([
@@ -120,7 +120,7 @@ function restorePlan(): Scenario {
   const [world, nodes] = [new OperationsDouble(), twoNodes()];
   const start = () =>
     runRestore(plan("in-place"), current.wrap(world), {
-      claim: () => current.claims.take("restore", RESTORE),
+      claim: () => current.claims.take("restore", RESTORE_CLAIM_ID),
       signal: current.signal,
       progress: silentProgress,
       convexDatabase: "tv_goldviewfx",
@@ -183,7 +183,7 @@ function rotation(...what: string[]): Scenario {
       variables: {},
       logError: silent,
       file: () => file,
-      followAuthority: async () => false,
+      syncCaFile: async () => false,
       deployer: () => current.wrap(deployer, ["synthesize", "hasChanges", "apply", "outputs"]),
       management: () => current.wrap(nomad),
     });

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Environment } from "../../environments/schema";
-import { wantedWorkspaces } from "../../scripts/deploy/hcp/wanted";
-import { followAuthority, writeCaFile } from "../../scripts/keys/rotation/files";
+import { desiredWorkspaces } from "../../scripts/deploy/hcp/desired-workspaces";
+import { syncCaFile, writeCaFile } from "../../scripts/keys/rotation/files";
 import { authorityCommand } from "../../scripts/keys/rotation/command";
 import type { Deployer } from "../../scripts/systems/terraform/terraform";
 import { authorityOf } from "../../synth";
@@ -39,7 +39,7 @@ test("without the file the CA comes from foundation's state; with it no stack re
 });
 
 test("HCP Terraform then shares foundation's state with nobody", () => {
-  const readers = (env: Environment) => wantedWorkspaces(env, { workspacePrefix: "gvfx" })[0].readers;
+  const readers = (env: Environment) => desiredWorkspaces(env, { workspacePrefix: "gvfx" })[0].readers;
   expect(readers(withFile("none.pem"))).toEqual(["gvfx-data-plane", "gvfx-app", "gvfx-cutover"]);
   expect(readers(withFile("one.pem", PEM))).toEqual([]);
 });
@@ -63,7 +63,7 @@ test("both CAs are trusted during a rotation", () => {
 test("the CA file is written from foundation's output and kept up to date, but is not created where it is not used", async () => {
   const deployer = { outputs: async () => ({ "nomad-ca": PEM }) };
   const env = withFile("new.pem");
-  expect(await followAuthority(env, deployer)).toBe(false);
+  expect(await syncCaFile(env, deployer)).toBe(false);
   expect(authorityOf(env)).toBeUndefined();
   const written: string[] = [];
   const write = (text: string): void => void written.push(text);
@@ -74,7 +74,7 @@ test("the CA file is written from foundation's output and kept up to date, but i
   );
   expectTranscript("authority", [], { written: written.join("\n"), status: process.exitCode }, [[folder, "‹folder›"]]);
   expect([await writeCaFile(env, deployer), authorityOf(env)]).toEqual([false, PEM]);
-  expect(await followAuthority(env, { outputs: async () => ({ "nomad-ca": PEM + PEM }) })).toBe(true);
+  expect(await syncCaFile(env, { outputs: async () => ({ "nomad-ca": PEM + PEM }) })).toBe(true);
   expect(authorityOf(env)).toBe(PEM + PEM);
   // A suggested command that omitted its environment would run against production.
   await expect(

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { parseEnvironment } from "../../environments/parse";
-import { refuseForeignApp } from "../../scripts/systems/foreign-app";
+import { refuseExistingAppJobs } from "../../scripts/systems/existing-app-jobs";
 import { colocated } from "../environments/colocated";
 
 const env = parseEnvironment("colocated", colocated);
@@ -19,7 +19,7 @@ async function check(jobs: readonly string[], status: number = 200): Promise<voi
   await once(server, "listening");
   const addresses = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
   try {
-    await refuseForeignApp(env, { addresses, namespace: "gvfx", token: "token" });
+    await refuseExistingAppJobs(env, { addresses, namespace: "gvfx", token: "token" });
   } finally {
     server.close().closeAllConnections();
   }

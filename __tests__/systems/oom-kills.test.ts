@@ -4,7 +4,7 @@
  */
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { JOB_KEYS } from "../../contracts/services";
-import { reasonOf } from "../../runtime/guardian/allocations";
+import { describeAllocationFailure } from "../../runtime/guardian/allocations";
 import { findMemoryField, findOomKills } from "../../runtime/guardian/oom-kills";
 import { whyCommand } from "../../scripts/deploy/why/command";
 import { listEvents } from "../../scripts/health/history/events";
@@ -78,7 +78,7 @@ test.each([
   ["a task that has just restarted", RESTARTED, 10_000, true],
   ["a task that restarted an hour ago", RESTARTED, HOUR, false],
 ])("the guardian's reason for %s", (_title, events, ageMs, blamed) => {
-  const reason = reasonOf(allocation("gvfx-worker", "worker", events, ageMs));
+  const reason = describeAllocationFailure(allocation("gvfx-worker", "worker", events, ageMs));
   expect(reason.includes("resources.worker.memoryMax")).toBe(blamed);
 });
 

@@ -72,7 +72,7 @@ test("the stored login follows a redirect within the registry, and never to anot
   configure({ auths: { [host]: { auth: "bWU6cHc=" } } });
   // The variables' login is for the environment's own registry.
   const client = openRegistry(environment, { registry: { username: "own", password: "own" } }, variables, host);
-  expect(await client.pull("app")).toBe("granted");
+  expect(await client.checkPullAccess("app")).toBe("granted");
   expect(mirror.requests.map(({ path, headers }) => [path, headers.authorization])).toEqual([
     ["/v2/m/app", undefined],
     ["/token?scope=repository%3Am%2Fapp%3Apull", undefined],
@@ -88,7 +88,7 @@ test("an identity token is exchanged by POST", async () => {
     return headers.authorization === "Bearer t" ? {} : { status: 401, headers: challenge };
   });
   const client = new RegistryClient(`127.0.0.1:${registry.port}`, {}, { username: "<token>", password: "t" });
-  expect(await client.pull("app")).toBe("granted");
+  expect(await client.checkPullAccess("app")).toBe("granted");
 });
 
 test("a redirect loop ends, and a redirect away from TLS is refused", async () => {

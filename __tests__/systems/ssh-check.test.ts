@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { port } from "../../contracts/units";
 import { listenForNotices, showNotice } from "../../scripts/command/notices";
 import { approveSshChecks, runScript } from "../../scripts/systems/ssh";
-import { streamBetween } from "../../scripts/systems/ssh-stream";
+import { streamBetweenNodes } from "../../scripts/systems/ssh-stream";
 
 const CHECK_URL = "https://login.tailscale.test/a/1f2e";
 const SSH = `#!/bin/sh
@@ -56,7 +56,7 @@ test("without a terminal, a script and a deploy fail at once with the URL", asyn
 test("a stream fails with the URL too", async () => {
   const ends = { from: target, script: "", to: target, command: "cat" };
   const checkPrompt = { interactive: false, show: approve };
-  await expect(streamBetween(ends, { variables, checkPrompt })).rejects.toMatchObject(unapproved);
+  await expect(streamBetweenNodes(ends, { variables, checkPrompt })).rejects.toMatchObject(unapproved);
 });
 
 test("a timeout while waiting for the approval names the URL", async () => {

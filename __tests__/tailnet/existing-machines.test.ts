@@ -4,7 +4,7 @@ import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import { mayReach, policyErrors } from "../../constructs/tailnet/policy-errors";
 import { requiredScopes, requiredTags } from "../../constructs/tailnet/requirements";
 import type { EnvironmentInput } from "../../environments/schema";
-import { attemptsOf, identified } from "../../scripts/drill/access/attempts";
+import { planAttempts, identifyLocalHost } from "../../scripts/drill/access/attempts";
 import { colocated } from "../environments/colocated";
 import { COLOCATED, PRODUCTION, productionWith, synthesize, tailnetEnvironment } from "./stack";
 
@@ -105,7 +105,7 @@ describe("the access drill", () => {
   const operator = { name: "this machine", address: "", known: [OPERATORS] };
   const attempts = (from: (typeof MACHINES)[number]): Record<string, boolean> =>
     Object.fromEntries(
-      attemptsOf(POLICY, from, MACHINES, [OPERATORS, USERS]).map(({ to, port, granted }) => [
+      planAttempts(POLICY, from, MACHINES, [OPERATORS, USERS]).map(({ to, port, granted }) => [
         `${to.name}:${port}`,
         granted,
       ]),
@@ -125,7 +125,7 @@ describe("the access drill", () => {
   });
 
   test("run on the legacy laptop, expects the access of both the operator and the legacy host", () => {
-    expect(attempts(identified(operator, MACHINES, ["127.0.0.1", LAPTOP]))).toMatchObject({
+    expect(attempts(identifyLocalHost(operator, MACHINES, ["127.0.0.1", LAPTOP]))).toMatchObject({
       "server-1:22": true,
       "server-1:5432": true,
       "server-1:9000": false,

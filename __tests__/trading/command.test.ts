@@ -1,7 +1,7 @@
 /** `gvfx trading` with its real clients. Consul, the gateways and the APIs are doubles; the lifecycle test has a real cluster. */
 import { Command } from "commander";
 import { Duration } from "../../contracts/units";
-import { BREAKER_REASON, formatRecord } from "../../runtime/guardian/halt-record";
+import { CIRCUIT_BREAKER_REASON, formatHaltRecord } from "../../runtime/guardian/halt-record";
 import { tradingAccess } from "../../scripts/trading/access";
 import { tradingCommand } from "../../scripts/trading/command";
 import { parsed } from "../command/parsed";
@@ -131,7 +131,7 @@ describe("halt", () => {
   });
 
   test("takes the switch from the circuit breaker, which would clear it", async () => {
-    platform.app.killSwitch = { enabled: true, reason: BREAKER_REASON };
+    platform.app.killSwitch = { enabled: true, reason: CIRCUIT_BREAKER_REASON };
     expect([await exitOf(HALT), platform.app.killSwitch]).toEqual([0, MARKED]);
   });
 
@@ -246,7 +246,7 @@ describe("status", () => {
   });
 
   test("reports a halt with one layer, and changes nothing", async () => {
-    platform.kv.set(KEYS.tradingHalt, formatRecord({ state: "halted", since: SINCE, reason: "bad fills" }));
+    platform.kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", since: SINCE, reason: "bad fills" }));
     expect([await exitOf(["status"], "one layer is missing"), platform.app.killSwitch]).toEqual([4, OFF]);
   });
 

@@ -1,6 +1,10 @@
 /** The kill switch's SQL on a real Postgres, with the columns of the app's tables that it uses. */
-import { BREAKER_REASON } from "../../runtime/guardian/halt-record";
-import { NoConfiguration, sqlKillSwitch, type KillSwitchAction } from "../../scripts/systems/app/kill-switch";
+import { CIRCUIT_BREAKER_REASON } from "../../runtime/guardian/halt-record";
+import {
+  AgentConfigMissing,
+  createSqlKillSwitchClient,
+  type KillSwitchAction,
+} from "../../scripts/systems/app/kill-switch";
 import { run } from "../../scripts/systems/run";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/postgres-server";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -15,7 +19,7 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
     return (await run("psql", args, { input, env })).output.split("\n").filter(Boolean);
   };
   const apply = (action: KillSwitchAction) =>
-    sqlKillSwitch(() => ({ address: "test", query }))(action, new AbortController().signal);
+    createSqlKillSwitchClient(() => ({ address: "test", query }))(action, new AbortController().signal);
   const store = (enabled: boolean, reason: string) =>
     query(`TRUNCATE agent_configurations;
       INSERT INTO agent_configurations VALUES ('old', false, NULL, now() - interval '1 day'), ('new', ${enabled}, ${reason}, now())`);
@@ -24,16 +28,16 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
   afterAll(() => server.destroy());
 
   test("a database without the table, or without a row, gets none", async () => {
-    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(NoConfiguration);
+    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(AgentConfigMissing);
     await query(`CREATE TABLE agent_configurations (id text, kill_switch boolean, kill_switch_reason text, updated_at timestamptz);
       CREATE TABLE trades (status text, mode text, created_at timestamptz)`);
-    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(NoConfiguration);
+    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(AgentConfigMissing);
     expect(await query("SELECT count(*) FROM agent_configurations")).toEqual(["0"]);
   });
 
   test.each([
     [false, "NULL", false, marked],
-    [true, `'${BREAKER_REASON}'`, false, marked],
+    [true, `'${CIRCUIT_BREAKER_REASON}'`, false, marked],
     [true, "'own'", false, { enabled: true, reason: "own" }],
     [true, "NULL", false, { enabled: true, reason: null }],
     [true, "'own'", true, marked],

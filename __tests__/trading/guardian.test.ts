@@ -1,8 +1,8 @@
 /** Tests how the guardian enforces a trading halt, against doubles of Consul, the gateway and the API. */
-import { BREAKER_REASON, formatRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
-import { metricsText } from "../../runtime/guardian/metrics";
-import { Switches } from "../../runtime/guardian/rollback";
-import { TradingHalt } from "../../runtime/guardian/trading-halt";
+import { CIRCUIT_BREAKER_REASON, formatHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
+import { formatMetrics } from "../../runtime/guardian/metrics";
+import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
+import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
 import { KEYS } from "../guardian/doubles";
 import { API_TOKEN, PlatformDouble } from "./platform-double";
 
@@ -13,10 +13,10 @@ const MARKED = { enabled: true, reason: `gvfx-halt ${HALT.since}: bad fills` };
 const OFF = { enabled: false, reason: null };
 
 let platform: PlatformDouble;
-let guardian: TradingHalt;
+let guardian: TradingHaltEnforcer;
 let alerts: string[];
 
-const store = (record: HaltRecord) => platform.kv.set(KEYS.tradingHalt, formatRecord(record));
+const store = (record: HaltRecord) => platform.kv.set(KEYS.tradingHalt, formatHaltRecord(record));
 async function check(times = 2) {
   for (let n = 0; n < times; n++) {
     await guardian.check();
@@ -26,9 +26,9 @@ async function check(times = 2) {
 
 beforeEach(async () => {
   [platform, alerts] = [await PlatformDouble.start(), []];
-  guardian = new TradingHalt(
+  guardian = new TradingHaltEnforcer(
     { api: platform.url("server-1"), apiToken: API_TOKEN, key: KEYS.tradingHalt, idleIntervalMs: 0 },
-    new Switches({ address: platform.url("consul-1"), token: "t" }, KEYS),
+    new CutoverSwitches({ address: platform.url("consul-1"), token: "t" }, KEYS),
     { now: Date.now, log: () => undefined },
     (kind, severity, _summary, { reason }) => alerts.push(`${kind} ${severity} ${reason}`),
   );
@@ -70,7 +70,7 @@ test.each([
 test.each([
   ["a stale dashboard", { ...MARKED, enabled: false }],
   ["a restore", OFF],
-  ["the circuit breaker", { enabled: true, reason: BREAKER_REASON }],
+  ["the circuit breaker", { enabled: true, reason: CIRCUIT_BREAKER_REASON }],
 ])("takes over the kill switch from %s, without another alert", async (_name, changed) => {
   store(HALTED);
   await check();
@@ -127,6 +127,6 @@ test.each([
 ])("the metric for %j", (tradingHalt, lines) => {
   const empty = { triggers: {}, gauges: {}, counters: {}, backup: {}, revivals: {}, spread: {}, versions: {} };
   const rest = { overall: "pass", procedures: [], systemJobs: { evaluations: {}, failed: {} } };
-  const text = metricsText({ ...empty, ...rest, switches: { workerOwner: "", traffic: "" }, tradingHalt });
+  const text = formatMetrics({ ...empty, ...rest, switches: { workerOwner: "", traffic: "" }, tradingHalt });
   expect(text.split("\n").filter((line) => line.startsWith("gvfx_guardian_trading_halted"))).toEqual(lines);
 });

@@ -2,7 +2,7 @@
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { TRADING_STATE_PATH } from "../../contracts/trading";
 import type { Environment } from "../../environments/schema";
-import { parseRecord } from "../../runtime/guardian/halt-record";
+import { parseHaltRecord } from "../../runtime/guardian/halt-record";
 import type { Connection } from "../../scripts/systems/connection";
 import { ConsulKv, double, KEYS, type Answer, type Double, type Request } from "../guardian/doubles";
 import { environment } from "../jobs/worked-example";
@@ -58,7 +58,7 @@ export class PlatformDouble {
   }
 
   url = (name: string): string => this.servers.get(name)!.url;
-  record = () => parseRecord(this.kv.get(KEYS.tradingHalt));
+  record = () => parseHaltRecord(this.kv.get(KEYS.tradingHalt));
   close = () => Promise.all([...this.servers.values()].map((server) => server.close()));
 
   setConsulDown(isDown: boolean): void {

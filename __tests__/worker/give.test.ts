@@ -1,15 +1,15 @@
 import { connect } from "../../scripts/systems/connect";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
+import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
 import { LeaseConsul } from "../../scripts/worker/consul";
-import { giveWorker, type GiveOptions } from "../../scripts/worker/give";
+import { handOverWorker, type HandoverOptions } from "../../scripts/worker/handover";
 import type { Side } from "../../scripts/systems/sides";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { Operator } from "./operator";
 import { environment as production } from "../jobs/worked-example";
 
-const commands = leaseCommands(production);
+const commands = leaseCommandHints(production);
 
 let consul: ConsulDouble;
 beforeEach(async () => {
@@ -22,14 +22,18 @@ afterEach(() => consul.close());
 /**
  * Gives the worker to a side, on a clock that advances only during waits. `script` maps a wait's number to an action.
  */
-async function give(to: Side, script: Readonly<Record<number, () => void>> = {}, options: Partial<GiveOptions> = {}) {
+async function give(
+  to: Side,
+  script: Readonly<Record<number, () => void>> = {},
+  options: Partial<HandoverOptions> = {},
+) {
   const { sources } = leaseAccess(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   const said: string[] = [];
   let time = 0;
   let waits = 0;
-  const result = await giveWorker(sources, to, {
+  const result = await handOverWorker(sources, to, {
     commands,
     legacyWorkerStopped: true,
     timeout: Duration.seconds(3),
@@ -192,7 +196,7 @@ test("when the response to the change is lost, the key shows that the change was
       throw new Error("no answer");
     },
   };
-  const result = await giveWorker(lost, "nomad", {
+  const result = await handOverWorker(lost, "nomad", {
     commands,
     legacyWorkerStopped: true,
     now: () => 0,
@@ -206,7 +210,7 @@ test("when the response to the change is lost, the key shows that the change was
     },
   };
   consul.release();
-  await expect(giveWorker(before, "legacy", { commands, legacyWorkerStopped: false })).rejects.toThrow("no answer");
+  await expect(handOverWorker(before, "legacy", { commands, legacyWorkerStopped: false })).rejects.toThrow("no answer");
 });
 
 test("a server without a leader is skipped, also for the change", async () => {

@@ -2,14 +2,14 @@
 import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { loadEnvironment } from "../../environments/load";
-import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
+import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
 import type { Side } from "../../scripts/systems/sides";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { loadGive } from "./give-source";
 import { Operator } from "./operator";
 import { environment as production } from "../jobs/worked-example";
 
-const commands = leaseCommands(production);
+const commands = leaseCommandHints(production);
 const giveAsItIs = loadGive();
 
 let consul: ConsulDouble;
@@ -75,9 +75,9 @@ test("beside a legacy worker that was started by hand, Nomad's never starts", as
 });
 
 test.each([
-  ["the guard dropped", "!options.legacyWorkerStopped && !legacyUnderLease(found)", "false"],
+  ["the guard dropped", "!options.legacyWorkerStopped && !isHeldByLegacy(found)", "false"],
   ["the statement taken as made", "!options.legacyWorkerStopped", "false"],
-  ["a free lease taken for legacy's", "!legacyUnderLease(found)", "found.holder !== undefined"],
+  ["a free lease taken for legacy's", "!isHeldByLegacy(found)", "found.holder !== undefined"],
 ])("planted: %s, and both run", async (_what, text, by) => {
   expect(await bothTrade(loadGive({ text, by }))).toBe(true);
 });
@@ -150,7 +150,7 @@ test("giving to legacy needs no statement, because Nomad's worker always uses th
 });
 
 test("the lab's suggested commands inspect the lab's own legacy machine", () => {
-  expect(leaseCommands(loadEnvironment("lab")).seeLegacy).toMatch(
+  expect(leaseCommandHints(loadEnvironment("lab")).listLegacyWorkers).toMatch(
     /^npm run gvfx -- lab exec legacy -- sh -c 'ps -ww -o pid,args -p "\$\(cat \/home\/trader\/tv-goldviewfx\/\.pids\/backend-jobs\.pid\)" 2>\/dev\/null; /,
   );
 });

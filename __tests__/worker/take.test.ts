@@ -2,7 +2,7 @@ import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { leaseAccess } from "../../scripts/worker/lease-access";
 import type { LeaseSources } from "../../scripts/worker/sources";
-import { takeWorker, type TakeOptions } from "../../scripts/worker/take";
+import { revokeWorkerOwnership, type RevokeOptions } from "../../scripts/worker/revoke-ownership";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { environment as production } from "../jobs/worked-example";
 
@@ -20,10 +20,10 @@ afterEach(() => consul.close());
 const owner = (): string | undefined => consul.keys.get(OWNER)?.value;
 
 /** Takes the worker away, on a clock that advances only during waits. `script` maps a wait's number to an action. */
-function take(script: Readonly<Record<number, () => void>> = {}, options: Partial<TakeOptions> = {}) {
+function take(script: Readonly<Record<number, () => void>> = {}, options: Partial<RevokeOptions> = {}) {
   let time = 0;
   let waits = 0;
-  return takeWorker(sources, {
+  return revokeWorkerOwnership(sources, {
     timeout: Duration.seconds(3),
     now: () => time,
     wait: async (step) => {
@@ -74,7 +74,7 @@ test("planted: an owner that another client sets concurrently is overwritten; on
       return sources.setOwner(to, index);
     },
   };
-  expect(await takeWorker(raced, { now: () => 0, wait: async () => undefined })).toMatchObject({
+  expect(await revokeWorkerOwnership(raced, { now: () => 0, wait: async () => undefined })).toMatchObject({
     outcome: "taken",
     from: "nomad",
   });

@@ -1,9 +1,14 @@
 /** A data move and a cutover hand over the worker themselves, so no other command may until they have ended. */
 import { connect } from "../../scripts/systems/connect";
-import { EMPTY, type Direction, type EntryBody, type Head } from "../../scripts/migration/cutover/entry";
-import { cutoverLedger } from "../../scripts/migration/cutover/cutover-world";
-import { giveWorkerOnce } from "../../scripts/lab/worker-owner";
-import { leaseAccess, leaseCommands } from "../../scripts/worker/lease-access";
+import {
+  EMPTY_LEDGER_HEAD,
+  type Direction,
+  type EntryBody,
+  type LedgerHead,
+} from "../../scripts/migration/cutover/ledger-entry";
+import { openCutoverLedger } from "../../scripts/migration/cutover/cutover-world";
+import { handOverWorkerOnce } from "../../scripts/lab/worker-owner";
+import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
 import { openClaims } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./consul-double";
 import { Operator } from "./operator";
@@ -20,8 +25,8 @@ const connection = () => connect(operator.env, operator.variables, () => "author
 
 /** Appends ledger entries, as the executor writes them. */
 async function record(...bodies: EntryBody[]): Promise<void> {
-  const ledger = cutoverLedger(connection());
-  let head: Head = (await ledger.entries()).at(-1) ?? EMPTY;
+  const ledger = openCutoverLedger(connection());
+  let head: LedgerHead = (await ledger.entries()).at(-1) ?? EMPTY_LEDGER_HEAD;
   for (const body of bodies) head = await ledger.append(head, body);
 }
 const plan = (direction: Direction): EntryBody => ({
@@ -105,9 +110,9 @@ test("a lab that is brought up again leaves the worker with a data move", async 
   operator.consul.put(LOCK, `${MOVE} on laptop`);
   const { sources } = leaseAccess(connection());
   const up = (choice?: "nomad") =>
-    giveWorkerOnce(sources, {
+    handOverWorkerOnce(sources, {
       choice,
-      commands: leaseCommands(operator.env),
+      commands: leaseCommandHints(operator.env),
       stopLegacy: async () => undefined,
       claim: () => openClaims(connection()).take("give-nomad"),
     });

@@ -84,7 +84,7 @@ export class NomadAccess extends Construct {
       dependsOn,
     });
 
-    this.tokens = Object.fromEntries(NOMAD_ROLES.map((role) => [role, this.holder(role, props)])) as Record<
+    this.tokens = Object.fromEntries(NOMAD_ROLES.map((role) => [role, this.createRoleToken(role, props)])) as Record<
       NomadRole,
       AclToken
     >;
@@ -126,7 +126,7 @@ export class NomadAccess extends Construct {
     });
   }
 
-  private holder(role: NomadRole, props: NomadAccessProps): AclToken {
+  private createRoleToken(role: NomadRole, props: NomadAccessProps): AclToken {
     const { namespace, dependsOn } = props;
     const { rules, description } = ROLES[role];
     const name = nomadRole(namespace, role);

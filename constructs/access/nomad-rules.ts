@@ -55,20 +55,25 @@ export type NomadRules = {
   readonly operator?: { readonly policy?: "read"; readonly capabilities?: readonly ["snapshot-save"] };
 };
 
-const READ: readonly NamespaceCapability[] = ["list-jobs", "read-job"];
+const READ_CAPABILITIES: readonly NamespaceCapability[] = ["list-jobs", "read-job"];
 /** Capabilities for `terraform plan`: refresh jobs (read-job) and dry-run the scheduler (plan-job). */
-const PLAN: readonly NamespaceCapability[] = [...READ, "plan-job"];
+const PLAN_CAPABILITIES: readonly NamespaceCapability[] = [...READ_CAPABILITIES, "plan-job"];
 /**
  * Capabilities for `terraform apply`. `purge-job` is needed because a stopped job stays registered and blocks deleting
  * its namespace. `submit-job` is omitted because it also allows revert and dispatch, and `scale-job` because a manually
  * changed count is drift that no plan shows.
  */
-const DEPLOY: readonly NamespaceCapability[] = [...PLAN, "register-job", "deregister-job", "purge-job"];
+const DEPLOY_CAPABILITIES: readonly NamespaceCapability[] = [
+  ...PLAN_CAPABILITIES,
+  "register-job",
+  "deregister-job",
+  "purge-job",
+];
 
 const CATALOG_VARIABLES = [MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)];
 const BACKUP_VARIABLES = [BACKUP_STATUS_VARIABLE, STREAM_STATUS_VARIABLE];
 /** Glob that matches the Nomad variables of all cutover ledger entries. */
-const LEDGER = `${CUTOVER_VARIABLES}/*`;
+const LEDGER_GLOB = `${CUTOVER_VARIABLES}/*`;
 
 /**
  * Returns the deployer's rules: manage jobs, their host volumes, and the market catalog and tuning variables. They
@@ -77,10 +82,13 @@ const LEDGER = `${CUTOVER_VARIABLES}/*`;
 export function deployerRules(namespace: string): NomadRules {
   return {
     namespace: {
-      [namespace]: { capabilities: DEPLOY, variables: paths(CATALOG_VARIABLES, ["read", "write", "destroy"]) },
+      [namespace]: {
+        capabilities: DEPLOY_CAPABILITIES,
+        variables: variableRules(CATALOG_VARIABLES, ["read", "write", "destroy"]),
+      },
     },
     // Registering a job that mounts a host volume needs this rule in addition to register-job.
-    host_volume: volumes(),
+    host_volume: hostVolumeRules(),
   };
 }
 
@@ -97,7 +105,7 @@ export function operatorRules(namespace: string, secrets: readonly string[] = []
     namespace: {
       [namespace]: {
         capabilities: [
-          ...DEPLOY,
+          ...DEPLOY_CAPABILITIES,
           "revert-job",
           "evaluate-job",
           "fail-deployment",
@@ -111,10 +119,10 @@ export function operatorRules(namespace: string, secrets: readonly string[] = []
         ],
         variables: {
           path: {
-            ...paths(CATALOG_VARIABLES, ["read", "write", "destroy"]).path,
-            ...paths([LEDGER, ...BACKUP_VARIABLES], ["read"]).path,
-            ...paths(secrets, ["read", "write"]).path,
-            ...paths(secrets.length > 0 ? [SECRET_HISTORY] : [], ["read", "write", "destroy"]).path,
+            ...variableRules(CATALOG_VARIABLES, ["read", "write", "destroy"]).path,
+            ...variableRules([LEDGER_GLOB, ...BACKUP_VARIABLES], ["read"]).path,
+            ...variableRules(secrets, ["read", "write"]).path,
+            ...variableRules(secrets.length > 0 ? [SECRET_HISTORY] : [], ["read", "write", "destroy"]).path,
           },
         },
       },
@@ -132,8 +140,8 @@ export function readerRules(namespace: string): NomadRules {
   return {
     namespace: {
       [namespace]: {
-        capabilities: PLAN,
-        variables: paths([...CATALOG_VARIABLES, LEDGER, ...BACKUP_VARIABLES], ["read"]),
+        capabilities: PLAN_CAPABILITIES,
+        variables: variableRules([...CATALOG_VARIABLES, LEDGER_GLOB, ...BACKUP_VARIABLES], ["read"]),
       },
     },
     node: { policy: "read" },
@@ -145,7 +153,11 @@ export function readerRules(namespace: string): NomadRules {
  * Rollbacks are done through Consul keys, so they need no Nomad capability.
  */
 export function guardianRules(namespace: string): NomadRules {
-  return { namespace: { [namespace]: { capabilities: READ, variables: paths([LEDGER], ["read", "write"]) } } };
+  return {
+    namespace: {
+      [namespace]: { capabilities: READ_CAPABILITIES, variables: variableRules([LEDGER_GLOB], ["read", "write"]) },
+    },
+  };
 }
 
 /** Additional access that the cutover operator needs in some environments. */
@@ -171,11 +183,11 @@ export function cutoverOperatorRules(
     namespace: {
       ...(foreignJobs && { "*": { capabilities: ["list-jobs"] } }),
       [namespace]: {
-        capabilities: [...READ, "read-logs"],
+        capabilities: [...READ_CAPABILITIES, "read-logs"],
         variables: {
           path: {
-            ...paths([...CATALOG_VARIABLES, ...secrets], ["read"]).path,
-            ...paths([LEDGER], ["read", "write"]).path,
+            ...variableRules([...CATALOG_VARIABLES, ...secrets], ["read"]).path,
+            ...variableRules([LEDGER_GLOB], ["read", "write"]).path,
           },
         },
       },
@@ -204,13 +216,13 @@ export function guardianJobRules(namespace: string): NomadRules {
         capabilities: ["read-job", "evaluate-job", "revert-job", "tag-job-version", "alloc-lifecycle"],
         variables: {
           path: {
-            ...paths([`${GUARDIAN_LEDGER}/*`, INCIDENTS_VARIABLE], ["read", "write"]).path,
-            ...paths(BACKUP_VARIABLES, ["read"]).path,
+            ...variableRules([`${GUARDIAN_LEDGER}/*`, INCIDENTS_VARIABLE], ["read", "write"]).path,
+            ...variableRules(BACKUP_VARIABLES, ["read"]).path,
           },
         },
       },
     },
-    host_volume: volumes(),
+    host_volume: hostVolumeRules(),
     node: { policy: "read" },
   };
 }
@@ -218,7 +230,7 @@ export function guardianJobRules(namespace: string): NomadRules {
 /** Returns the backup job's rules: write its status variable, and take the Nomad snapshot that each backup includes. */
 export function backupJobRules(namespace: string): NomadRules {
   return {
-    namespace: { [namespace]: { variables: paths([BACKUP_STATUS_VARIABLE], ["read", "write"]) } },
+    namespace: { [namespace]: { variables: variableRules([BACKUP_STATUS_VARIABLE], ["read", "write"]) } },
     operator: { capabilities: ["snapshot-save"] },
   };
 }
@@ -232,7 +244,7 @@ export function backupStreamJobRules(namespace: string): NomadRules {
     namespace: {
       [namespace]: {
         capabilities: ["list-jobs", "force-periodic-job"],
-        variables: paths([STREAM_STATUS_VARIABLE], ["read", "write"]),
+        variables: variableRules([STREAM_STATUS_VARIABLE], ["read", "write"]),
       },
     },
   };
@@ -240,24 +252,24 @@ export function backupStreamJobRules(namespace: string): NomadRules {
 
 /** Returns read access to a service's catalog and tuning variables. Nomad itself grants `nomad/jobs/<job>`. */
 export function variableReaderRules(namespace: string, service: AppService): NomadRules {
-  return { namespace: { [namespace]: { variables: paths(variablesFor(service), ["read"]) } } };
+  return { namespace: { [namespace]: { variables: variableRules(variablesFor(service), ["read"]) } } };
 }
 
-function volumes(): NonNullable<NomadRules["host_volume"]> {
+function hostVolumeRules(): NonNullable<NomadRules["host_volume"]> {
   return Object.fromEntries(VOLUME_JOBS.map((job) => [hostVolume(job), { capabilities: ["mount-readwrite"] }]));
 }
 
 /** Block types that take a label in Nomad's policy HCL. */
-const LABELLED: ReadonlySet<string> = new Set(["namespace", "host_volume", "path"]);
+const LABELLED_BLOCK_TYPES: ReadonlySet<string> = new Set(["namespace", "host_volume", "path"]);
 
 /** Renders Nomad ACL rules as HCL. */
 export function nomadPolicyText(rules: NomadRules): string {
-  return policyText(rules, LABELLED);
+  return policyText(rules, LABELLED_BLOCK_TYPES);
 }
 
-function paths(
-  of: readonly string[],
+function variableRules(
+  variablePaths: readonly string[],
   capabilities: readonly VariableCapability[],
 ): { readonly path: Record<string, { readonly capabilities: readonly VariableCapability[] }> } {
-  return { path: Object.fromEntries(of.map((path) => [path, { capabilities }])) };
+  return { path: Object.fromEntries(variablePaths.map((path) => [path, { capabilities }])) };
 }

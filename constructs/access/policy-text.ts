@@ -13,10 +13,10 @@ export interface PolicyTree {
  * @param labelled block types that take a label: with `path`, { path: { a: {…} } } becomes `path "a" {…}`
  */
 export function policyText(tree: PolicyTree, labelled: ReadonlySet<string>): string {
-  return `${lines(tree, labelled).join("\n")}\n`;
+  return `${renderLines(tree, labelled).join("\n")}\n`;
 }
 
-function lines(tree: PolicyTree, labelled: ReadonlySet<string>): string[] {
+function renderLines(tree: PolicyTree, labelled: ReadonlySet<string>): string[] {
   return Object.entries(tree)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([key, value]) => {
@@ -25,15 +25,15 @@ function lines(tree: PolicyTree, labelled: ReadonlySet<string>): string[] {
         return [
           `${key} = ${typeof value === "string" ? JSON.stringify(value) : `[${value.map((v) => JSON.stringify(v)).join(", ")}]`}`,
         ];
-      if (!labelled.has(key)) return block(key, value, labelled);
+      if (!labelled.has(key)) return renderBlock(key, value, labelled);
       return Object.entries(value)
         .sort(([a], [b]) => (a < b ? -1 : 1))
-        .flatMap(([label, body]) => block(`${key} ${JSON.stringify(label)}`, body as PolicyTree, labelled));
+        .flatMap(([label, body]) => renderBlock(`${key} ${JSON.stringify(label)}`, body as PolicyTree, labelled));
     });
 }
 
-function block(header: string, body: PolicyTree, labelled: ReadonlySet<string>): string[] {
-  return [`${header} {`, ...lines(body, labelled).map((line) => `  ${line}`), "}"];
+function renderBlock(header: string, body: PolicyTree, labelled: ReadonlySet<string>): string[] {
+  return [`${header} {`, ...renderLines(body, labelled).map((line) => `  ${line}`), "}"];
 }
 
 function isTree(value: PolicyValue | PolicyTree): value is PolicyTree {

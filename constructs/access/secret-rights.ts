@@ -2,17 +2,17 @@
 import { ALERT_FIELDS, SECRETS, secretVariable } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 
-const HISTORY = "secret-history";
+const HISTORY_PREFIX = "secret-history";
 
 /** Glob that matches the saved previous versions of all secrets. No job reads them. */
-export const SECRET_HISTORY = `${HISTORY}/*`;
+export const SECRET_HISTORY = `${HISTORY_PREFIX}/*`;
 
 /**
  * Returns the path of the variable that stores a previous version of a secret.
  * @param version the secret variable's ModifyIndex before its value was replaced
  */
 export function secretHistoryVariable(path: string, version: number): string {
-  return `${HISTORY}/${path}/${version}`;
+  return `${HISTORY_PREFIX}/${path}/${version}`;
 }
 
 /**

@@ -27,7 +27,7 @@ export interface AclBootstrapProps {
  * How long the bootstrap request is retried. A new server resets its first TLS connection and responds "no leader" for
  * a while (measured: the second attempt succeeds).
  */
-const PATIENCE = Duration.minutes(2);
+const BOOTSTRAP_RETRY_TIMEOUT = Duration.minutes(2);
 
 export class AclBootstrap extends Construct {
   /** Secret ID of the management token. Sensitive. */
@@ -57,7 +57,7 @@ export class AclBootstrap extends Construct {
             ADDRESS: props.address,
             CA_CERT: props.caCertPem,
             SECRET: this.managementToken,
-            PATIENCE: `${PATIENCE.seconds}`,
+            PATIENCE: `${BOOTSTRAP_RETRY_TIMEOUT.seconds}`,
           },
         },
       ],

@@ -40,21 +40,21 @@ export interface NodeSecrets {
   readonly consul: NodeTokens;
 }
 
-const json = (block: Block): string => `${JSON.stringify(block, undefined, 2)}\n`;
+const formatJsonFile = (block: Block): string => `${JSON.stringify(block, undefined, 2)}\n`;
 
-const open = { group: "root", mode: "0644", sensitive: false } as const;
-const secret = { group: "root", mode: "0600", sensitive: true } as const;
+const PUBLIC_FILE = { group: "root", mode: "0644", sensitive: false } as const;
+const SECRET_FILE = { group: "root", mode: "0600", sensitive: true } as const;
 
 function consulFiles(env: Environment, node: ClusterNode, tokens: NodeTokens): BundleFile[] {
   const consul = consulPaths(env);
   return [
-    { unit: "consul", ...open, path: consul.unit, content: consulUnit(env, node) },
-    { unit: "consul", ...open, path: consul.config, content: json(consulAgentConfig(env, node)) },
+    { unit: "consul", ...PUBLIC_FILE, path: consul.unit, content: consulUnit(env, node) },
+    { unit: "consul", ...PUBLIC_FILE, path: consul.config, content: formatJsonFile(consulAgentConfig(env, node)) },
     {
       unit: "consul",
-      ...secret,
+      ...SECRET_FILE,
       path: consul.secrets,
-      content: json(consulAgentSecrets(tokens)),
+      content: formatJsonFile(consulAgentSecrets(tokens)),
       group: CONSUL_USER,
       mode: "0640",
     },
@@ -71,19 +71,19 @@ export function nodeBundle(
   const nomad = nomadPaths(env);
   return [
     ...(hasExistingConsul(env, node.name) ? [] : consulFiles(env, node, secrets.consul)),
-    { unit: "nomad", ...open, path: nomad.unit, content: nomadUnit(env, node) },
-    { unit: "nomad", ...open, path: nomad.config, content: json(nomadAgentConfig(env, node, nodes)) },
+    { unit: "nomad", ...PUBLIC_FILE, path: nomad.unit, content: nomadUnit(env, node) },
+    { unit: "nomad", ...PUBLIC_FILE, path: nomad.config, content: formatJsonFile(nomadAgentConfig(env, node, nodes)) },
     {
       unit: "nomad",
-      ...secret,
+      ...SECRET_FILE,
       path: nomad.secrets,
-      content: json(nomadAgentSecrets({ consulToken: secrets.consul.nomad })),
+      content: formatJsonFile(nomadAgentSecrets({ consulToken: secrets.consul.nomad })),
     },
-    { unit: "nomad", ...secret, path: nomad.keyring, content: serfKeyring(secrets.gossipKeys) },
-    { unit: "nomad", ...open, path: nomad.ca, content: secrets.caCertPem },
-    { unit: "nomad", ...open, path: nomad.certificate, content: secrets.certificate.cert },
-    { unit: "nomad", ...secret, path: nomad.key, content: secrets.certificate.key },
-    ...egressFiles(env, node, nodes).map((file) => ({ unit: EGRESS_SERVICE, ...open, ...file }) as const),
+    { unit: "nomad", ...SECRET_FILE, path: nomad.keyring, content: serfKeyring(secrets.gossipKeys) },
+    { unit: "nomad", ...PUBLIC_FILE, path: nomad.ca, content: secrets.caCertPem },
+    { unit: "nomad", ...PUBLIC_FILE, path: nomad.certificate, content: secrets.certificate.cert },
+    { unit: "nomad", ...SECRET_FILE, path: nomad.key, content: secrets.certificate.key },
+    ...egressFiles(env, node, nodes).map((file) => ({ unit: EGRESS_SERVICE, ...PUBLIC_FILE, ...file }) as const),
   ];
 }
 

@@ -9,7 +9,7 @@ import { ofGeneration } from "../../contracts/rotation";
 import type { Duration } from "../../contracts/units";
 
 /** Private keys use P-256, as `nomad tls` does: it is small, fast, and supported by every client. */
-const KEY = { algorithm: "ECDSA", ecdsaCurve: "P256" } as const;
+const KEY_ALGORITHM = { algorithm: "ECDSA", ecdsaCurve: "P256" } as const;
 
 /** A CA's certificate and private key, as Terraform expressions in PEM format. The key is sensitive. */
 export interface Authority {
@@ -37,14 +37,14 @@ export function certificateAuthority(
   scope: Construct,
   { commonName, validity, lifecycle, generation = 1 }: AuthorityProps,
 ): Authority {
-  const key = new PrivateKey(scope, ofGeneration("ca-key", generation), { ...KEY, lifecycle });
+  const key = new PrivateKey(scope, ofGeneration("ca-key", generation), { ...KEY_ALGORITHM, lifecycle });
   const { certPem } = new SelfSignedCert(scope, ofGeneration("ca", generation), {
     privateKeyPem: key.privateKeyPem,
     subject: [{ commonName }],
     isCaCertificate: true,
     setSubjectKeyId: true,
     allowedUses: ["cert_signing", "crl_signing", "digital_signature"],
-    validityPeriodHours: hours(validity),
+    validityPeriodHours: toWholeHours(validity),
     lifecycle,
   });
   return { certPem, keyPem: key.privateKeyPem };
@@ -68,7 +68,7 @@ export function issueCertificate(
   name: string,
   { authority, dnsNames, ipAddresses, validity, renewal }: CertificateProps,
 ): IssuedCertificate {
-  const key = new PrivateKey(scope, `${name}-key`, KEY);
+  const key = new PrivateKey(scope, `${name}-key`, KEY_ALGORITHM);
   const request = new CertRequest(scope, `${name}-request`, {
     privateKeyPem: key.privateKeyPem,
     subject: [{ commonName: dnsNames[0] }],
@@ -81,13 +81,13 @@ export function issueCertificate(
     caCertPem: authority.certPem,
     // An agent that is both server and client uses one certificate for incoming and outgoing RPC.
     allowedUses: ["digital_signature", "server_auth", "client_auth"],
-    validityPeriodHours: hours(validity),
-    ...(renewal ? { earlyRenewalHours: hours(renewal) } : {}),
+    validityPeriodHours: toWholeHours(validity),
+    ...(renewal ? { earlyRenewalHours: toWholeHours(renewal) } : {}),
   });
   return { cert: certificate.certPem, key: key.privateKeyPem };
 }
 
 /** Rounds a duration up to whole hours, the unit of certificate validity in Terraform. */
-function hours(duration: Duration): number {
+function toWholeHours(duration: Duration): number {
   return Math.ceil(duration.hours);
 }

@@ -13,7 +13,7 @@ export const TAILSCALE_PORT = 41641;
 
 const AUTH_KEY_FILE = "/run/gvfx-tailscale.key";
 const NAME_FILE = "/run/gvfx-tailscale.name";
-const FIRST_BOOT = "/usr/local/sbin/gvfx-first-boot";
+const FIRST_BOOT_SCRIPT_PATH = "/usr/local/sbin/gvfx-first-boot";
 
 /** Inputs of the witness's cloud-init user data. */
 export interface FirstBoot {
@@ -61,23 +61,23 @@ packages: [ca-certificates, curl, unzip, ufw, unattended-upgrades]
 write_files:
   - path: /etc/ssh/sshd_config.d/10-gvfx.conf
     permissions: "0644"
-    content: ${text(sshd(boot.sshPort))}
+    content: ${text(sshdConfig(boot.sshPort))}
   - path: ${AUTH_KEY_FILE}
     permissions: "0600"
     content: ${boot.tailnetAuthKeyJson}
   - path: ${NAME_FILE}
     permissions: "0644"
     content: ${boot.tailnetNameJson}
-  - path: ${FIRST_BOOT}
+  - path: ${FIRST_BOOT_SCRIPT_PATH}
     permissions: "0700"
     content: ${text(firstBootScript(boot))}
 # Retry, because downloads can fail. After the last attempt, or an hour, the auth key is unusable, and the next deploy replaces the machine.
 runcmd:
-  - [sh, -c, "for try in $(seq 20); do ${FIRST_BOOT} && break; sleep 30; done; rm -f ${AUTH_KEY_FILE}"]
+  - [sh, -c, "for try in $(seq 20); do ${FIRST_BOOT_SCRIPT_PATH} && break; sleep 30; done; rm -f ${AUTH_KEY_FILE}"]
 `;
 }
 
-function sshd(port: number): string {
+function sshdConfig(port: number): string {
   return `Port ${port}\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nPermitRootLogin prohibit-password\nHostKey /etc/ssh/ssh_host_ed25519_key\n`;
 }
 

@@ -48,7 +48,7 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
       serf_lan: CLUSTER_PORTS.consulSerfLan,
     },
     recursors: consul.recursors,
-    ...tls(env),
+    ...consulTlsConfig(env),
     acl: {
       enabled: true,
       default_policy: "deny",
@@ -60,7 +60,7 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
 }
 
 /** Returns the agent's TLS settings. If the Consul servers' API uses TLS, agent RPC is assumed to use it too. */
-function tls(env: Environment): Block {
+function consulTlsConfig(env: Environment): Block {
   if (!env.consul.address.startsWith("https:")) return {};
   return {
     tls: {

@@ -39,8 +39,8 @@ export class ConsulTrust extends Construct {
           command: 'eval "$SCRIPT"',
           environment: {
             SCRIPT: COPY,
-            FROM: from.map(endpoint).join("\n"),
-            TO: endpoint(to),
+            FROM: from.map(formatSshEndpoint).join("\n"),
+            TO: formatSshEndpoint(to),
             KNOWN_HOSTS: [...from, to].map((node) => `${node.name} ${node.ssh.hostKey}`).join("\n"),
             FILES: files.join("\n"),
           },
@@ -51,7 +51,7 @@ export class ConsulTrust extends Construct {
   }
 }
 
-const endpoint = ({ name, ssh }: AppClusterNode | WitnessClusterNode): string =>
+const formatSshEndpoint = ({ name, ssh }: AppClusterNode | WitnessClusterNode): string =>
   `${name} ${ssh.port} ${ssh.user}@${ssh.host}`;
 
 /**

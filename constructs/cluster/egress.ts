@@ -30,8 +30,8 @@ export function egressFiles(
   const witness = nodes.find(({ role }) => role === "witness")!.address;
   const program =
     node.role === "witness"
-      ? OFFER
-      : clientProgram(
+      ? ADVERTISE_EXIT_NODE_SCRIPT
+      : egressClientScript(
           exits.map((exit) => (exit === "witness" ? witness : exit)),
           egress,
           node,
@@ -39,11 +39,11 @@ export function egressFiles(
         );
   return [
     { path: EGRESS_PROGRAM, content: program, mode: "0755" },
-    { path: EGRESS_UNIT, content: unit(node), mode: "0644" },
+    { path: EGRESS_UNIT, content: egressUnit(node), mode: "0644" },
   ];
 }
 
-function unit({ role }: ClusterNode): string {
+function egressUnit({ role }: ClusterNode): string {
   const isExit = role === "witness";
   return `[Unit]
 Description=${isExit ? "Exit node for traffic to the exchange" : "Egress routing for traffic to the exchange"}
@@ -68,7 +68,7 @@ WantedBy=multi-user.target
  * Script that advertises the witness as an exit node. The tailnet policy's autoApprovers decides whether it is
  * approved.
  */
-const OFFER = `#!/bin/sh
+const ADVERTISE_EXIT_NODE_SCRIPT = `#!/bin/sh
 set -eu
 [ "$*" != remove ] || exec tailscale set --advertise-exit-node=false
 sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1
@@ -76,7 +76,7 @@ tailscale set --advertise-exit-node
 `;
 
 /** Returns the egress script of an app node, which sets up routing and fails over between exit nodes. */
-function clientProgram(
+function egressClientScript(
   exits: readonly string[],
   { addresses, askedAt }: Egress,
   node: ClusterNode,

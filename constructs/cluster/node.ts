@@ -70,7 +70,7 @@ export function clusterNodes(
         user: spec.ssh.user,
         host: spec.ssh.host ?? spec.tailnetAddress,
         port: spec.ssh.port,
-        hostKey: pinnedKey(spec, labHostKeys),
+        hostKey: requireHostKey(spec, labHostKeys),
       },
       spec,
       holdsData: spec.name === env.dataPlane.node,
@@ -84,7 +84,7 @@ export function clusterNodes(
   ];
 }
 
-function pinnedKey({ name, ssh }: AppNode, labHostKeys: Readonly<Record<string, string>>): string {
+function requireHostKey({ name, ssh }: AppNode, labHostKeys: Readonly<Record<string, string>>): string {
   const key = ssh.hostKey ?? labHostKeys[name];
   if (key === undefined)
     throw new Error(

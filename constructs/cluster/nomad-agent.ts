@@ -24,7 +24,7 @@ export type Block = Readonly<Record<string, unknown>>;
  */
 export const IMAGE_DELAY = Duration.days(30);
 /** How long Nomad keeps finished allocations, deployments and evaluations. */
-const KEPT = Duration.days(3);
+const GC_THRESHOLD = Duration.days(3);
 /**
  * Lifetime of a workload identity. Identities are exchanged for a token immediately and renewed by Nomad; one hour
  * limits the use of a leaked one.
@@ -131,10 +131,10 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     // restart, because its healthy node had not retried yet (inequality failover-retry).
     failover_heartbeat_ttl: `${nomad.failoverHeartbeatTtl}`,
     // Keeps the records of a failure overnight and over a weekend. By default they are garbage-collected after an hour.
-    eval_gc_threshold: `${KEPT}`,
-    batch_eval_gc_threshold: `${KEPT}`,
-    deployment_gc_threshold: `${KEPT}`,
-    job_gc_threshold: `${KEPT}`,
+    eval_gc_threshold: `${GC_THRESHOLD}`,
+    batch_eval_gc_threshold: `${GC_THRESHOLD}`,
+    deployment_gc_threshold: `${GC_THRESHOLD}`,
+    job_gc_threshold: `${GC_THRESHOLD}`,
     // During an outage, the guardian resubmits the last healthy job version every minute, and each submission adds a
     // version.
     job_tracked_versions: 50,

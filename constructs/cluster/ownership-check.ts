@@ -11,7 +11,7 @@ import type { ClusterNode } from "./node";
 import { sshConnection } from "./ssh";
 
 /** Temporary directory in the SSH user's home. The check script removes it. */
-const FOLDER = ".gvfx-check";
+const CHECK_DIRECTORY = ".gvfx-check";
 
 export interface OwnershipCheckProps {
   readonly env: Environment;
@@ -34,22 +34,22 @@ export class OwnershipCheck extends Construct {
   constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey: privateKey, dependsOn }: OwnershipCheckProps) {
     super(scope, id);
     this.passed = nodes.map((node) => {
-      const script = checkScript(env, node);
+      const script = ownershipCheckScript(env, node);
       assertPlain(`the ownership check of ${node.name}`, script);
       return new TerraformData(this, node.name, {
         triggersReplace: { address: node.address, hostKey: Fn.sha256(node.ssh.hostKey) },
         provisioners: [
           {
             type: "remote-exec",
-            inline: [`#!/bin/sh\numask 077; mkdir -p ${FOLDER}/run`],
-            connection: sshConnection(node, { privateKey, scriptPath: `./${FOLDER}-%RAND%.sh` }),
+            inline: [`#!/bin/sh\numask 077; mkdir -p ${CHECK_DIRECTORY}/run`],
+            connection: sshConnection(node, { privateKey, scriptPath: `./${CHECK_DIRECTORY}-%RAND%.sh` }),
           },
           {
             type: "remote-exec",
             inline: [script],
             // Terraform overwrites a finished script with an empty file. The script deletes both parent directories, so
             // that no such file remains.
-            connection: sshConnection(node, { privateKey, scriptPath: `./${FOLDER}/run/%RAND%.sh` }),
+            connection: sshConnection(node, { privateKey, scriptPath: `./${CHECK_DIRECTORY}/run/%RAND%.sh` }),
           },
         ],
         dependsOn,
@@ -58,10 +58,10 @@ export class OwnershipCheck extends Construct {
   }
 }
 
-function checkScript(env: Environment, { name }: ClusterNode): string {
+function ownershipCheckScript(env: Environment, { name }: ClusterNode): string {
   return [
     "#!/bin/sh\nset -eu",
-    `trap 'rm -rf ${FOLDER} ${FOLDER}-*.sh' EXIT`,
+    `trap 'rm -rf ${CHECK_DIRECTORY} ${CHECK_DIRECTORY}-*.sh' EXIT`,
     ...formatSettings({ node: name, ...ownershipSettings(env, "", name), ...adoptionSettings(env, name) }),
     AS_ROOT,
     REFUSE_FOREIGN_NODE,

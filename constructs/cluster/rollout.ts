@@ -62,23 +62,23 @@ export class NodeRollout extends Construct {
     super(scope, id);
     assertPlain("the apply script", APPLY_BODY);
     const script = new TerraformLocal(this, "script", APPLY_BODY);
-    const deliveries = props.nodes.map((node) => this.delivery(node, script, props));
+    const deliveries = props.nodes.map((node) => this.createDelivery(node, script, props));
 
     const inOrder = rolloutOrder(props.nodes).map(({ name }) => deliveries.find((d) => d.node.name === name)!);
     const adopts = props.env.nomad.adopt !== undefined;
 
     let before = props.dependsOn ?? [];
-    if (adopts) before = deliveries.map((delivery) => this.step("prepare", delivery, before));
-    before = deliveries.map((delivery) => this.step("start", delivery, before));
+    if (adopts) before = deliveries.map((delivery) => this.addStep("prepare", delivery, before));
+    before = deliveries.map((delivery) => this.addStep("start", delivery, before));
     // The app nodes drop the switch's long heartbeat timeouts first, so that they restart under a leader that still has
     // those timeouts.
     for (const delivery of adopts ? inOrder.filter(({ node }) => node.role === "app") : [])
-      before = [this.step("settle", delivery, before)];
-    for (const delivery of inOrder) before = [this.step("turn", delivery, before)];
+      before = [this.addStep("settle", delivery, before)];
+    for (const delivery of inOrder) before = [this.addStep("turn", delivery, before)];
     this.quorum = before[0];
   }
 
-  private delivery(
+  private createDelivery(
     node: ClusterNode,
     script: TerraformLocal,
     { env, nodes, secrets, sshPrivateKey, machineIds }: NodeRolloutProps,
@@ -96,7 +96,7 @@ export class NodeRollout extends Construct {
     };
   }
 
-  private step(
+  private addStep(
     step: ApplyMode | "settle",
     { node, script, settings, bundle, connection, machineId }: Delivery,
     dependsOn: ITerraformDependable[],

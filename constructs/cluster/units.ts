@@ -18,7 +18,7 @@ export const CONSUL_USER = "consul";
  * How long a unit waits for the node's tailnet address, which can take a while after a cold start. On timeout, systemd
  * restarts the unit.
  */
-const ADDRESS_WAIT = Duration.minutes(5);
+const TAILNET_ADDRESS_TIMEOUT = Duration.minutes(5);
 /**
  * Delay before systemd restarts an agent: long enough for the kernel to release its ports, and short compared with the
  * five-second heartbeat.
@@ -31,10 +31,10 @@ const RESTART_DELAY = Duration.seconds(2);
  * spends six minutes trying to kill the exited task (seen in the lab; killTask in Nomad's task runner). Without the
  * container, the task fails immediately and is rescheduled.
  */
-const REMOVE_ENDED =
+const REMOVE_EXITED_CONTAINERS =
   "docker ps --all --quiet --filter label=com.hashicorp.nomad.alloc_id --filter status=exited | xargs --no-run-if-empty docker rm";
 
-interface UnitText {
+interface AgentUnitOptions {
   readonly description: string;
   readonly documentation: string;
   readonly after: readonly string[];
@@ -48,7 +48,7 @@ interface UnitText {
  * Renders an agent's systemd unit. Dependencies use `Wants`, not `Requires`, so that restarting or upgrading Docker or
  * tailscaled does not stop a voter.
  */
-function unit(u: UnitText): string {
+function renderAgentUnit(u: AgentUnitOptions): string {
   return `[Unit]
 Description=${u.description}
 Documentation=${u.documentation}
@@ -60,7 +60,7 @@ StartLimitIntervalSec=0
 [Service]
 # Addresses are literal: started before the tailnet has its address, an agent could not bind.
 ExecStartPre=/bin/sh -c 'until grep -qwF ${u.address} /proc/net/fib_trie; do sleep 1; done'
-TimeoutStartSec=${ADDRESS_WAIT.seconds}
+TimeoutStartSec=${TAILNET_ADDRESS_TIMEOUT.seconds}
 ${u.service.join("\n")}
 Restart=on-failure
 RestartSec=${RESTART_DELAY.seconds}
@@ -80,7 +80,7 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
   const configs = [...(env.nomad.adopt ? [adoptedConfigDir(env)] : []), paths.config, paths.secrets];
   // The unit adds this /etc/hosts entry at every start, because cloud-init may rewrite the file at boot.
   const hostsEntry = `127.0.0.1 ${nomadApiName(env.consul.domain)} ${HOSTS_MARK}`;
-  return unit({
+  return renderAgentUnit({
     description: isClient ? "Nomad agent (server and client)" : "Nomad agent (server)",
     documentation: "https://developer.hashicorp.com/nomad/docs",
     after: ["tailscaled.service", ...(existingConsul ? [] : consul), ...(isClient ? ["docker.service"] : [])],
@@ -88,7 +88,7 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
     foreign: [...(existingConsul ? consul : []), ...(env.nomad.adopt && !isClient ? ["docker.service"] : [])],
     address: node.address,
     service: [
-      ...(isClient ? [`ExecStartPre=-/bin/sh -c '${REMOVE_ENDED}'`] : []),
+      ...(isClient ? [`ExecStartPre=-/bin/sh -c '${REMOVE_EXITED_CONTAINERS}'`] : []),
       ...(needsJwksHostsEntry(env, node.address)
         ? [`ExecStartPre=-/bin/sh -c 'grep -qxF "${hostsEntry}" /etc/hosts || echo "${hostsEntry}" >>/etc/hosts'`]
         : []),
@@ -110,7 +110,7 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
 
 export function consulUnit(env: Environment, node: ClusterNode): string {
   const paths = consulPaths(env);
-  return unit({
+  return renderAgentUnit({
     description: "Consul agent (client)",
     documentation: "https://developer.hashicorp.com/consul/docs",
     after: ["tailscaled.service"],

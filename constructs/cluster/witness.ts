@@ -133,14 +133,14 @@ export class Witness extends Construct {
         ...(madeWith ? { replaceTriggeredBy: [madeWith] } : {}),
       },
     });
-    if (env.egress?.exitNodes?.includes("witness")) this.warnUnlessKnown(address, env.egress.addresses);
+    if (env.egress?.exitNodes?.includes("witness")) this.warnUnlessAllowlisted(address, env.egress.addresses);
   }
 
   /**
    * Warns if the witness's reserved address is not in `egress.addresses`. It is not an error, because the address is
    * unknown before the deploy that reserves it.
    */
-  private warnUnlessKnown({ subnet }: ReservedIp, known: readonly string[]): void {
+  private warnUnlessAllowlisted({ subnet }: ReservedIp, known: readonly string[]): void {
     TerraformStack.of(this).addOverride("check.witness-public-address.assert", {
       condition: Fn.contains([...known], subnet),
       error_message:

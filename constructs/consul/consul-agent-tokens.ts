@@ -39,7 +39,7 @@ export interface NodeTokens {
   readonly nomad: string;
 }
 
-const HOLDERS = {
+const TOKEN_DESCRIPTIONS = {
   agent: "Consul agent",
   dns: "DNS answers of the Consul agent",
   nomad: "Nomad agent",
@@ -56,10 +56,10 @@ export class ConsulAgentTokens extends Construct {
         node,
         {
           ...(!props.existingAgents?.includes(node) && {
-            agent: this.token(node, "agent", consulAgentRules(node)),
-            dns: this.token(node, "dns", dnsRules()),
+            agent: this.createToken(node, "agent", consulAgentRules(node)),
+            dns: this.createToken(node, "dns", dnsRules()),
           }),
-          nomad: this.token(
+          nomad: this.createToken(
             node,
             "nomad",
             props.adopted
@@ -84,8 +84,8 @@ export class ConsulAgentTokens extends Construct {
     return tokens;
   }
 
-  private token(node: string, holder: keyof NodeTokens, rules: ConsulRules): string {
-    const description = `${HOLDERS[holder]} on ${node}`;
+  private createToken(node: string, holder: keyof NodeTokens, rules: ConsulRules): string {
+    const description = `${TOKEN_DESCRIPTIONS[holder]} on ${node}`;
     // Node names are unique in a Consul datacenter, so the policy names are unique too.
     const policy = new AclPolicy(this, `${node}-${holder}-policy`, {
       // Consul allows dots in node names, but not in policy names.

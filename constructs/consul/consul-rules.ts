@@ -25,7 +25,7 @@ export type ConsulRules = {
 const READ: Access = { policy: "read" };
 const WRITE: Access = { policy: "write" };
 
-function each(names: readonly string[], access: Access): Rules {
+function grantToEach(names: readonly string[], access: Access): Rules {
   return Object.fromEntries(names.map((name) => [name, access]));
 }
 
@@ -45,25 +45,25 @@ export interface JobRulesOptions {
 /** Returns a job's Consul rules: register its own services, and read or write the keys that it uses. */
 export function jobRules(namespace: string, job: JobName, { leaseNodes, guardianMode }: JobRulesOptions): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, claims } = kvPaths(namespace);
-  const service = each(servicesOf(job), WRITE);
+  const service = grantToEach(servicesOf(job), WRITE);
   switch (job) {
     case JOBS.worker:
-      return { service, key: { [workerOwner]: READ, [workerLease]: WRITE }, session: each(leaseNodes, WRITE) };
+      return { service, key: { [workerOwner]: READ, [workerLease]: WRITE }, session: grantToEach(leaseNodes, WRITE) };
     case JOBS.gateway:
-      return { service, key: each([traffic, sections, tradingHalt], READ) };
+      return { service, key: grantToEach([traffic, sections, tradingHalt], READ) };
     case JOBS.guardian:
       return {
         service,
         key: {
-          ...each([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
-          ...each([workerLease, claims], READ),
+          ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
+          ...grantToEach([workerLease, claims], READ),
           // Writable in both modes: the guardian completes a trading halt that was requested while Consul was down.
           [tradingHalt]: WRITE,
         },
       };
     case JOBS.metrics:
       // Prometheus needs agent read access to scrape the Consul agent's metrics.
-      return { service, agent: each(leaseNodes, READ) };
+      return { service, agent: grantToEach(leaseNodes, READ) };
     default:
       return { service };
   }
@@ -75,7 +75,7 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
  */
 export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[]): ConsulRules {
   const { workerOwner, workerLease } = kvPaths(namespace);
-  return { key: { [workerOwner]: READ, [workerLease]: WRITE }, session: each(leaseNodes, WRITE) };
+  return { key: { [workerOwner]: READ, [workerLease]: WRITE }, session: grantToEach(leaseNodes, WRITE) };
 }
 
 /**
@@ -85,11 +85,11 @@ export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[
 export function cutoverOperatorRules(namespace: string, nodes: readonly string[]): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, evidence } = kvPaths(namespace);
   return {
-    key: { ...each([workerOwner, traffic, sections, tradingHalt], WRITE), [workerLease]: READ },
+    key: { ...grantToEach([workerOwner, traffic, sections, tradingHalt], WRITE), [workerLease]: READ },
     key_prefix: { [`${evidence}/`]: WRITE },
-    service: each(PLATFORM_SERVICES, READ),
-    node: each(nodes, READ),
-    session: each(nodes, READ),
+    service: grantToEach(PLATFORM_SERVICES, READ),
+    node: grantToEach(nodes, READ),
+    session: grantToEach(nodes, READ),
   };
 }
 
@@ -120,7 +120,7 @@ export function nomadAgentRules(node: string, runsAllocations: boolean): ConsulR
   return {
     agent: { [node]: READ },
     node: { [node]: READ },
-    service: each(
+    service: grantToEach(
       [NOMAD_SERVER_SERVICE, ...(runsAllocations ? [NOMAD_CLIENT_SERVICE, ...PLATFORM_SERVICES] : [])],
       WRITE,
     ),
@@ -147,7 +147,7 @@ export function foreignTaskRules(namespace: string): ConsulRules {
 }
 
 /** Block types that take a label in Consul's policy HCL: all that the platform uses. */
-const LABELLED: ReadonlySet<string> = new Set([
+const LABELLED_BLOCK_TYPES: ReadonlySet<string> = new Set([
   "key",
   "key_prefix",
   "service",
@@ -160,5 +160,5 @@ const LABELLED: ReadonlySet<string> = new Set([
 
 /** Renders Consul ACL rules as HCL. */
 export function consulPolicyText(rules: ConsulRules): string {
-  return policyText(rules, LABELLED);
+  return policyText(rules, LABELLED_BLOCK_TYPES);
 }

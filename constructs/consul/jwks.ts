@@ -2,7 +2,7 @@
 import { LOCAL_JWKS_URL, nomadJwksUrl } from "../../contracts/identity";
 import type { Environment } from "../../environments/schema";
 
-function allServersOnNodes({ consul, nodes, witness }: Environment): boolean {
+function areAllConsulServersOnNodes({ consul, nodes, witness }: Environment): boolean {
   return consul.servers.every((server) => [...nodes, witness].some((node) => node.tailnetAddress === server));
 }
 
@@ -11,7 +11,7 @@ function allServersOnNodes({ consul, nodes, witness }: Environment): boolean {
  * Nomad server, so losing another node has no effect.
  */
 export function consulJwksUrl(env: Environment): string {
-  return allServersOnNodes(env) ? LOCAL_JWKS_URL : nomadJwksUrl(env.consul.domain);
+  return areAllConsulServersOnNodes(env) ? LOCAL_JWKS_URL : nomadJwksUrl(env.consul.domain);
 }
 
 /**
@@ -19,5 +19,5 @@ export function consulJwksUrl(env: Environment): string {
  * and when that is a Consul DNS name, the node's own resolver may be unable to resolve it.
  */
 export function needsJwksHostsEntry(env: Environment, address: string): boolean {
-  return env.consul.servers.includes(address) && !allServersOnNodes(env);
+  return env.consul.servers.includes(address) && !areAllConsulServersOnNodes(env);
 }

@@ -5,7 +5,7 @@ import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
 
 /** Initial switch values. They leave legacy in charge until the cutover changes them. */
-const INITIAL = { workerOwner: "legacy", traffic: "legacy", sections: "closed" } as const;
+const INITIAL_VALUES = { workerOwner: "legacy", traffic: "legacy", sections: "closed" } as const;
 
 /**
  * Creates the switch keys and then ignores their values. They are changed at run time with check-and-set, so an apply
@@ -18,9 +18,9 @@ export class CutoverSwitches extends Construct {
   constructor(scope: Construct, id: string, props: { readonly namespace: string; readonly protect: boolean }) {
     super(scope, id);
     const paths = kvPaths(props.namespace);
-    const names = Object.keys(INITIAL) as (keyof typeof INITIAL)[];
+    const names = Object.keys(INITIAL_VALUES) as (keyof typeof INITIAL_VALUES)[];
     const present = new DataConsulKeys(this, "present", {
-      key: names.map((name) => ({ name, path: paths[name], default: INITIAL[name] })),
+      key: names.map((name) => ({ name, path: paths[name], default: INITIAL_VALUES[name] })),
     });
     this.keys = new Keys(this, "keys", {
       key: names.map((name) => ({ path: paths[name], value: `\${${present.fqn}.var["${name}"]}`, delete: true })),

@@ -11,11 +11,11 @@ export const ORDER_COUNTER_SECTION = `backend ${ORDER_COUNTER}\n  stick-table ty
  * Last path segments of the routes that can open a position. Matching only the last segment also covers the frontend's
  * proxy prefix, repeated slashes and any path parameter.
  */
-const OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opensPosition).map(({ path }) =>
+const POSITION_OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opensPosition).map(({ path }) =>
   path.split("/").at(-1),
 );
 
-function refuse(message: string, condition: string): string {
+function refusalRule(message: string, condition: string): string {
   const body = JSON.stringify({ error: `Trading is halted: ${message}` });
   return `  http-request return status ${HALTED_STATUS} content-type application/json string '${body}' if halted ${condition}`;
 }
@@ -32,18 +32,18 @@ export function haltRules(switchesMap: string): string[] {
     `  http-request set-var(txn.trading) str(trading),map(${switchesMap},halted)`,
     `  http-request return status 200 content-type application/json lf-string '${state}' if safe_method { path ${TRADING_STATE_PATH} }`,
     `  acl halted var(txn.trading) -m str halted`,
-    `  acl opens_position path -i -m reg /(${OPENING_SEGMENTS.join("|")})/*$`,
+    `  acl opens_position path -i -m reg /(${POSITION_OPENING_SEGMENTS.join("|")})/*$`,
     `  acl plain_path path -m reg ^/[A-Za-z0-9/_-]*$`,
     `  # Bun builds the URL from Host and path, so a Host with a slash could select the route.`,
     `  acl odd_host req.fhdr(host) -m reg [^]A-Za-z0-9.:_[-]`,
-    refuse("this request could open a position. Fix: gvfx trading resume", "!safe_method opens_position"),
-    refuse("a write needs a path without encoded characters or dots.", "!safe_method !plain_path"),
-    refuse("a write needs a valid Host header.", "!safe_method odd_host"),
+    refusalRule("this request could open a position. Fix: gvfx trading resume", "!safe_method opens_position"),
+    refusalRule("a write needs a path without encoded characters or dots.", "!safe_method !plain_path"),
+    refusalRule("a write needs a valid Host header.", "!safe_method odd_host"),
     `  # A page loaded before the halt would save the kill switch as off.`,
     `  acl saves_config path -i -m reg ${AGENT_CONFIG_PATH.replaceAll("/", "/+")}/*$`,
     `  http-request wait-for-body time 5s if halted !safe_method saves_config`,
     `  acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'`,
-    refuse(
+    refusalRule(
       "this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume",
       "!safe_method saves_config clears_kill_switch",
     ),

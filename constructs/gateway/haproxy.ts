@@ -23,7 +23,7 @@ const METRICS_PATH = MEASURED.find(({ name }) => name === "gateway")!.path;
  */
 export const SIDE_HEADER = "x-gvfx-side";
 
-const answeredBy = (side: "nomad" | "legacy"): string => `  http-response set-header ${SIDE_HEADER} ${side}`;
+const sideHeaderRule = (side: "nomad" | "legacy"): string => `  http-response set-header ${SIDE_HEADER} ${side}`;
 /** Path of HAProxy's configuration inside the container. */
 export const CONFIG_FILE = "/local/haproxy.cfg";
 /**
@@ -165,7 +165,7 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
       `  http-request set-var(txn.sections) str(sections),map(${SWITCHES_MAP},closed)`,
       `  acl to_nomad var(txn.traffic) -m str nomad`,
       `  acl sections_open var(txn.sections) -m str open`,
-      ...sectionGate("to_nomad !sections_open"),
+      ...closedSectionRules("to_nomad !sections_open"),
       FRAME_RULE,
     );
   }
@@ -183,7 +183,7 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
  * Ambiguous paths, which no browser sends, are also rejected: dot segments, backslashes, and double or invalid
  * encoding.
  */
-function sectionGate(closed: string): string[] {
+function closedSectionRules(closed: string): string[] {
   return [
     `  http-request set-var(txn.page) path,url_dec,lower,regsub(/+,/,g)`,
     `  acl page_readable var(txn.page) -m found`,
@@ -196,7 +196,7 @@ function sectionGate(closed: string): string[] {
   ];
 }
 
-function longRoutes(service: GatewayService): string[] {
+function longRouteTimeoutRules(service: GatewayService): string[] {
   return LONG_ROUTES.filter((route) => route.service === service).map(
     (route) =>
       `  http-request set-timeout server ${route.timeout} if { method ${route.method} } { path -m reg ${route.path} }`,
@@ -212,8 +212,8 @@ function nomadBackend(env: Environment, { service, healthPath, count }: Upstream
     `  option httpchk`,
     `  # Send HTTP/1.1 with a Host header, as clients do. Without it, a service that parses its URL returns 500.`,
     `  http-check send meth GET uri ${healthPath} ver HTTP/1.1 hdr Host ${serviceName(service)}.service.${env.consul.domain}`,
-    ...longRoutes(service),
-    answeredBy("nomad"),
+    ...longRouteTimeoutRules(service),
+    sideHeaderRule("nomad"),
     `  server-template ${service} 1-${slots} _${allocationServiceName(service)}._tcp.service.${env.consul.domain}`,
     "",
     ...uncheckedBackend(env, service, slots),
@@ -230,7 +230,7 @@ function uncheckedBackend(env: Environment, service: GatewayService, slots: numb
   return [
     `backend ${service}_unchecked`,
     `  balance roundrobin`,
-    answeredBy("nomad"),
+    sideHeaderRule("nomad"),
     `  server-template ${service} 1-${slots} _${allocationServiceName(service)}._tcp.service.${env.consul.domain} no-check`,
   ];
 }
@@ -238,8 +238,8 @@ function uncheckedBackend(env: Environment, service: GatewayService, slots: numb
 function legacyBackend(env: Environment, { service, legacyPort }: Upstream): string {
   return [
     `backend ${service}_legacy`,
-    ...longRoutes(service),
-    answeredBy("legacy"),
+    ...longRouteTimeoutRules(service),
+    sideHeaderRule("legacy"),
     `  server legacy ${env.legacy.host.tailnetAddress}:${legacyPort} no-check`,
   ].join("\n");
 }

@@ -19,7 +19,7 @@ import { GATEWAY_HEALTH_PATH, haproxyConfig } from "./haproxy";
 import { GATEWAY_SCRIPT, switchesTemplate } from "./switches";
 
 /** The gateway's kill timeout: ten seconds above HAProxy's own hard stop, so that it is never killed while draining. */
-const DRAIN = LONGEST_CALL.plus(Duration.seconds(10));
+const KILL_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(10));
 
 export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
   const ports: readonly (readonly [GatewayService, Port, Port])[] = [
@@ -69,7 +69,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
           resources: env.resources.gateway,
           // On SIGUSR1, HAProxy stops accepting connections and lets in-flight requests finish.
           killSignal: "SIGUSR1",
-          killTimeout: DRAIN,
+          killTimeout: KILL_TIMEOUT,
           dnsServer: NODE_TAILNET_ADDRESS,
         },
       ],

@@ -32,7 +32,7 @@ export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environme
   return [...new Set(urls.map((url) => new URL(url).origin))];
 }
 
-const REFUSAL = JSON.stringify({
+const REFUSAL_BODY = JSON.stringify({
   error:
     "The gateway refuses writes from this page, because its origin is not on the list. " +
     "Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app.",
@@ -48,7 +48,7 @@ export function originRules(env: Environment): string[] {
     `  acl has_origin req.fhdr_cnt(origin) gt 0`,
     `  http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }`,
     `  acl foreign_origin var(txn.foreign) -m found`,
-    `  http-request return status 403 content-type application/json string '${REFUSAL}' if foreign_origin !safe_method`,
+    `  http-request return status 403 content-type application/json string '${REFUSAL_BODY}' if foreign_origin !safe_method`,
     `  # The app allows any origin to read its responses, and its frontend adds the API token.`,
     `  http-response del-header access-control-allow-origin if foreign_origin`,
   ];

@@ -22,8 +22,8 @@ const listOf = (shape: Shape): Shape => ({ listOf: shape });
 const mapOf = (shape: Shape): Shape => ({ mapOf: shape });
 const oneOf = (...values: readonly string[]): Shape => ({ oneOf: values });
 
-const PORT = fields({ Label: "text", To: "number", HostNetwork: "text", Value: "number" });
-const CHECK = fields({
+const PORT_FIELDS = fields({ Label: "text", To: "number", HostNetwork: "text", Value: "number" });
+const CHECK_FIELDS = fields({
   Name: "text",
   Type: oneOf("http", "tcp"),
   Path: "text",
@@ -32,14 +32,14 @@ const CHECK = fields({
   Timeout: "number",
   CheckRestart: fields({ Limit: "number", Grace: "number" }),
 });
-const SERVICE = fields({
+const SERVICE_FIELDS = fields({
   Name: "text",
   Provider: oneOf("consul"),
   PortLabel: "text",
   Tags: listOf("text"),
-  Checks: listOf(CHECK),
+  Checks: listOf(CHECK_FIELDS),
 });
-const TEMPLATE = fields({
+const TEMPLATE_FIELDS = fields({
   EmbeddedTmpl: "text",
   DestPath: "text",
   Envvars: "boolean",
@@ -48,7 +48,7 @@ const TEMPLATE = fields({
   ChangeMode: "text",
   Wait: fields({ Min: "number", Max: "number" }),
 });
-const DOCKER = fields({
+const DOCKER_CONFIG_FIELDS = fields({
   image: "text",
   image_pull_timeout: "text",
   network_mode: oneOf(EGRESS_NETWORK),
@@ -60,13 +60,13 @@ const DOCKER = fields({
   init: "boolean",
 });
 
-const TASK = fields({
+const TASK_FIELDS = fields({
   Name: "text",
   Driver: oneOf("docker"),
   User: oneOf("root"),
-  Config: DOCKER,
+  Config: DOCKER_CONFIG_FIELDS,
   Env: mapOf("text"),
-  Templates: listOf(TEMPLATE),
+  Templates: listOf(TEMPLATE_FIELDS),
   Vault: fields({ Role: "text", ChangeMode: "text", Env: "boolean", DisableFile: "boolean" }),
   Consul: fields({}),
   Identity: fields({ Name: "text", Env: "boolean", File: "boolean" }),
@@ -78,7 +78,7 @@ const TASK = fields({
   LogConfig: fields({ MaxFiles: "number", MaxFileSizeMB: "number" }),
 });
 
-const GROUP = fields({
+const GROUP_FIELDS = fields({
   Name: "text",
   Count: "number",
   Constraints: listOf(fields({ LTarget: "text", Operand: "text", RTarget: "text" })),
@@ -86,8 +86,8 @@ const GROUP = fields({
   Spreads: listOf(fields({ Attribute: "text", Weight: "number" })),
   Scaling: fields({ Min: "number", Max: "number", Enabled: "boolean" }),
   Disconnect: fields({ Replace: "boolean", Reconcile: "text", LostAfter: "number" }),
-  Networks: listOf(fields({ DynamicPorts: listOf(PORT), ReservedPorts: listOf(PORT) })),
-  Services: listOf(SERVICE),
+  Networks: listOf(fields({ DynamicPorts: listOf(PORT_FIELDS), ReservedPorts: listOf(PORT_FIELDS) })),
+  Services: listOf(SERVICE_FIELDS),
   RestartPolicy: fields({ Attempts: "number", Interval: "number", Delay: "number", Mode: "text" }),
   ReschedulePolicy: fields({
     Attempts: "number",
@@ -111,7 +111,7 @@ const GROUP = fields({
   ShutdownDelay: "number",
   Volumes: mapOf(fields({ Name: "text", Type: oneOf("host"), Source: "text", ReadOnly: "boolean" })),
   EphemeralDisk: fields({ SizeMB: "number", Sticky: "boolean", Migrate: "boolean" }),
-  Tasks: listOf(TASK),
+  Tasks: listOf(TASK_FIELDS),
 });
 
 /** Every field that a job may have, with its type. */
@@ -132,7 +132,7 @@ export const JOB_FIELDS: Shape = fields({
     ProhibitOverlap: "boolean",
     TimeZone: "text",
   }),
-  TaskGroups: listOf(GROUP),
+  TaskGroups: listOf(GROUP_FIELDS),
 });
 
 /** Thrown when a job field has the wrong type, which prevents the other rules from checking the job. */
@@ -142,13 +142,14 @@ export class Misshapen extends Error {}
  * Returns a violation for each field or enumerated value that `shape` does not allow.
  * @throws Misshapen if a value has the wrong type
  */
-function unknown(shape: Shape, value: unknown, where: string): string[] {
-  const wrong = (expected: string): Misshapen =>
+function findDisallowedFields(shape: Shape, value: unknown, where: string): string[] {
+  const typeError = (expected: string): Misshapen =>
     new Misshapen(
       `${where} is ${JSON.stringify(value)?.slice(0, 40)}, not ${expected}: the guardrails cannot check it. Fix: create the job with NomadJob`,
     );
   if (typeof shape === "string") {
-    if (typeof value !== (shape === "text" ? "string" : shape)) throw wrong(`a ${shape === "text" ? "string" : shape}`);
+    if (typeof value !== (shape === "text" ? "string" : shape))
+      throw typeError(`a ${shape === "text" ? "string" : shape}`);
     return [];
   }
   if ("oneOf" in shape)
@@ -156,14 +157,14 @@ function unknown(shape: Shape, value: unknown, where: string): string[] {
       ? []
       : [`${where} is ${JSON.stringify(value)}: the guardrails cannot check it. Fix: use ${shape.oneOf.join(" or ")}`];
   if ("listOf" in shape) {
-    if (!Array.isArray(value)) throw wrong("a list");
-    return value.flatMap((item: unknown, index) => unknown(shape.listOf, item, `${where}[${index}]`));
+    if (!Array.isArray(value)) throw typeError("a list");
+    return value.flatMap((item: unknown, index) => findDisallowedFields(shape.listOf, item, `${where}[${index}]`));
   }
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrong("an object");
-  return Object.entries(value).flatMap(([key, below]) => {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) throw typeError("an object");
+  return Object.entries(value).flatMap(([key, child]) => {
     const path = where ? `${where}.${key}` : key;
-    if ("mapOf" in shape) return unknown(shape.mapOf, below, path);
-    if (Object.hasOwn(shape.fields, key)) return unknown(shape.fields[key], below, path);
+    if ("mapOf" in shape) return findDisallowedFields(shape.mapOf, child, path);
+    if (Object.hasOwn(shape.fields, key)) return findDisallowedFields(shape.fields[key], child, path);
     return [
       `${path} is not an allowed field: ` +
         `Nomad may silently ignore it, or it may bypass the guardrails. ` +
@@ -196,7 +197,7 @@ export const knownFields: JobRule = {
     "no group",
   ],
   check: (job: ReadJob) => [
-    ...unknown(JOB_FIELDS, job, ""),
+    ...findDisallowedFields(JOB_FIELDS, job, ""),
     ...(job.TaskGroups?.length
       ? []
       : ["TaskGroups is empty: there is nothing to run or check. Fix: create the job with NomadJob"]),

@@ -21,7 +21,7 @@ export interface GuardrailsProps {
 }
 
 /** A resource's synthesized arguments, including overrides. */
-interface Block extends StoreBlock {
+interface ResourceArguments extends StoreBlock {
   readonly jobspec?: unknown;
   readonly detach?: unknown;
   readonly timeouts?: Readonly<Record<string, string | undefined>>;
@@ -56,33 +56,33 @@ export class Guardrails implements IAspect {
   visit(node: IConstruct): void {
     this.visited.add(node);
     // Defer the check until validation, because another Aspect may still change the resource.
-    if (isBlock(node)) node.node.addValidation({ validate: () => this.violations(node) });
+    if (isResourceOrDataSource(node)) node.node.addValidation({ validate: () => this.violations(node) });
   }
 
   private violations(node: IConstruct): string[] {
-    if (!isBlock(node)) return [];
+    if (!isResourceOrDataSource(node)) return [];
     return [
-      ...secretStoreViolations(node.terraformResourceType, node.node.path, () => blockOf(node)),
-      ...(TerraformResource.isTerraformResource(node) ? this.resource(node) : []),
+      ...secretStoreViolations(node.terraformResourceType, node.node.path, () => synthesizedArguments(node)),
+      ...(TerraformResource.isTerraformResource(node) ? this.resourceViolations(node) : []),
     ];
   }
 
-  private resource(node: TerraformResource): string[] {
+  private resourceViolations(node: TerraformResource): string[] {
     const type = node.terraformResourceType;
     const where = node.node.path;
     switch (type) {
       case "nomad_job":
-        return this.job(where, blockOf(node));
+        return this.jobResourceViolations(where, synthesizedArguments(node));
       case "nomad_variable": {
-        const block = blockOf(node);
-        return block?.path === MARKET_VARIABLE ? marketVariable(block, this.props.pairsOverridden) : [];
+        const block = synthesizedArguments(node);
+        return block?.path === MARKET_VARIABLE ? marketVariableViolations(block, this.props.pairsOverridden) : [];
       }
       default:
-        return protectedResource(type, where) ? this.unprotected(type, where, blockOf(node)) : [];
+        return protectedResource(type, where) ? this.protectionViolations(type, where, synthesizedArguments(node)) : [];
     }
   }
 
-  private job(where: string, block: Block | undefined): string[] {
+  private jobResourceViolations(where: string, block: ResourceArguments | undefined): string[] {
     if (!block) return [];
     const job = parseJob(block.jobspec);
     if (!job)
@@ -91,15 +91,20 @@ export class Guardrails implements IAspect {
       ];
     return [
       ...jobViolations(job),
-      ...waitsForHealth(job, block),
-      ...this.unprotected("nomad_job", where, block, job.ID),
+      ...healthWaitViolations(job, block),
+      ...this.protectionViolations("nomad_job", where, block, job.ID),
       ...(block.lifecycle?.create_before_destroy
         ? [`[protected] ${job.ID}: has create_before_destroy: the old and new job would both run. Fix: remove it`]
         : []),
     ];
   }
 
-  private unprotected(type: string, where: string, block: Block | undefined, job?: string): string[] {
+  private protectionViolations(
+    type: string,
+    where: string,
+    block: ResourceArguments | undefined,
+    job?: string,
+  ): string[] {
     const row = this.props.protect ? protectedResource(type, where, job) : undefined;
     if (!row || row.madeAnew || !block || block.lifecycle?.prevent_destroy === true) return [];
     return [
@@ -109,14 +114,14 @@ export class Guardrails implements IAspect {
   }
 }
 
-function isBlock(node: IConstruct): node is TerraformResource | TerraformDataSource {
+function isResourceOrDataSource(node: IConstruct): node is TerraformResource | TerraformDataSource {
   return TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node);
 }
 
 /** Returns a resource's synthesized arguments, or undefined if it was moved and is written elsewhere. */
-function blockOf(node: TerraformResource | TerraformDataSource): Block | undefined {
+function synthesizedArguments(node: TerraformResource | TerraformDataSource): ResourceArguments | undefined {
   const { resource, data } = node.toTerraform() as Partial<
-    Record<"resource" | "data", Record<string, Record<string, Block>>>
+    Record<"resource" | "data", Record<string, Record<string, ResourceArguments>>>
   >;
   const types = resource ?? data;
   return types && Object.values(Object.values(types)[0])[0];
@@ -132,7 +137,7 @@ export function parseJob(jobspec: unknown): ReadJob | undefined {
   }
 }
 
-function waitsForHealth(job: ReadJob, block: Block): string[] {
+function healthWaitViolations(job: ReadJob, block: ResourceArguments): string[] {
   // A batch job has no deployment to wait for.
   if (isBatch(job)) return [];
   // A progress deadline of 0 is disabled, in which case the healthy deadline ends the deployment.
@@ -156,7 +161,7 @@ function waitsForHealth(job: ReadJob, block: Block): string[] {
   return messages.map((message) => `[waits-for-health] ${job.ID}: ${message}`);
 }
 
-function marketVariable({ items = {} }: Block, overridden: boolean): string[] {
+function marketVariableViolations({ items = {} }: ResourceArguments, overridden: boolean): string[] {
   const list = (key: string) => (items[key] ?? "").split(",").filter(Boolean);
   const catalog: MarketCatalog = { gold: list("MARKET_GOLD_PAIRS"), crypto: list("MARKET_CRYPTO_PAIRS") };
   const messages = catalogErrors(catalog);

@@ -14,10 +14,10 @@ import { LEASE_PROGRAM_PATH, LEASE_SETTINGS_PATH, leasedCommand } from "../jobs/
 import { programText } from "../jobs/program";
 import { tasks, type JobRule, type ReadJob, type ReadTask } from "./rule";
 
-const FIX = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
+const FIX_HINT = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
 
 /** The lease settings as parsed from a job, before validation. Any field may be missing. */
-interface ReadSettings {
+interface ParsedLeaseSettings {
   readonly owner?: unknown;
   readonly keys?: { readonly owner?: unknown; readonly lease?: unknown };
   readonly containment?: unknown;
@@ -27,9 +27,9 @@ interface ReadSettings {
 }
 
 /** Parses a task's lease settings. Returns undefined if the file is missing or is not a JSON object. */
-function settingsOf(task: ReadTask): ReadSettings | undefined {
+function parseLeaseSettings(task: ReadTask): ParsedLeaseSettings | undefined {
   try {
-    const read: unknown = JSON.parse(textAt(task, LEASE_SETTINGS_PATH) ?? "");
+    const read: unknown = JSON.parse(templateTextAt(task, LEASE_SETTINGS_PATH) ?? "");
     return typeof read === "object" && read !== null ? read : undefined;
   } catch {
     return undefined;
@@ -40,7 +40,7 @@ function settingsOf(task: ReadTask): ReadSettings | undefined {
  * Returns the text of the template rendered to `path`. Returns undefined if there is none, or if several templates have
  * that file name, because one could overwrite another.
  */
-function textAt(task: ReadTask, path: string): string | undefined {
+function templateTextAt(task: ReadTask, path: string): string | undefined {
   const name = path.split("/").at(-1)!;
   const [only, ...more] = (task.Templates ?? []).filter((template) => template.DestPath?.split("/").at(-1) === name);
   return only?.DestPath === path && more.length === 0 ? only.EmbeddedTmpl : undefined;
@@ -53,34 +53,36 @@ function commandViolations({ Config = {} }: ReadTask): (string | false)[] {
     Config.command === command && Config.entrypoint === undefined && args.every((arg, index) => given[index] === arg);
   return [
     !leased &&
-      `is not started as \`${command} ${args.slice(0, 3).join(" ")} …\`: without the lease program a second worker could run at the same time. ${FIX}`,
+      `is not started as \`${command} ${args.slice(0, 3).join(" ")} …\`: without the lease program a second worker could run at the same time. ${FIX_HINT}`,
     Config.init !== true &&
-      `has no init: the lease program would be PID 1, and does not reap orphaned processes. ${FIX}`,
+      `has no init: the lease program would be PID 1, and does not reap orphaned processes. ${FIX_HINT}`,
   ];
 }
 
-const ms = (value: unknown): Duration | undefined =>
+const parseMilliseconds = (value: unknown): Duration | undefined =>
   typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? Duration.ms(value) : undefined;
 
 /** Checks the timings that the job delivers against the lease safety constraints of environments/singleton. */
-function timingViolations(timing: NonNullable<ReadSettings["timing"]>, task: ReadTask): (string | false)[] {
+function timingViolations(timing: NonNullable<ParsedLeaseSettings["timing"]>, task: ReadTask): (string | false)[] {
   const names = ["ttlMs", "lockDelayMs", "requestTimeoutMs", "terminateAfterMs", "killAfterMs", "stopGraceMs"] as const;
-  const [ttl, lockDelay, requestTimeout, terminateAfter, killAfter, stopGrace] = names.map((name) => ms(timing[name]));
+  const [ttl, lockDelay, requestTimeout, terminateAfter, killAfter, stopGrace] = names.map((name) =>
+    parseMilliseconds(timing[name]),
+  );
   if (!ttl || !lockDelay || !requestTimeout || !terminateAfter || !killAfter || !stopGrace)
     return [
-      `has lease settings without all of ${names.join(", ")} in milliseconds: the timing constraints cannot be checked. ${FIX}`,
+      `has lease settings without all of ${names.join(", ")} in milliseconds: the timing constraints cannot be checked. ${FIX_HINT}`,
     ];
-  const dead = killAfter.plus(KILL_AND_VERIFY);
+  const stoppedAfter = killAfter.plus(KILL_AND_VERIFY);
   const needed = longestStop({ stopGrace, requestTimeout }).plus(LEAST_MARGIN);
   const given = task.KillTimeout ?? 0;
   return [
-    dead.isLongerThan(ttl) &&
+    stoppedAfter.isLongerThan(ttl) &&
       `kills ${killAfter} after the last renewal, with a TTL of ${ttl}: ` +
         `the session could expire while the worker still runs. Fix: kill at least ${KILL_AND_VERIFY} before the TTL expires`,
-    dead.plus(LEAST_MARGIN).isLongerThan(lockDelay) &&
+    stoppedAfter.plus(LEAST_MARGIN).isLongerThan(lockDelay) &&
       `kills ${killAfter} after the last renewal, with a lock-delay of ${lockDelay}: ` +
         `if the session is invalidated early, the next worker could start while this one runs. ` +
-        `Fix: use a lock-delay of at least ${dead.plus(LEAST_MARGIN)}`,
+        `Fix: use a lock-delay of at least ${stoppedAfter.plus(LEAST_MARGIN)}`,
     lockDelay.isLongerThan(LONGEST_LOCK_DELAY) &&
       `has a lock-delay of ${lockDelay}: Consul caps it at ${LONGEST_LOCK_DELAY}. Fix: lower it`,
     LEAST_SESSION_TTL.isLongerThan(ttl) &&
@@ -97,8 +99,8 @@ function timingViolations(timing: NonNullable<ReadSettings["timing"]>, task: Rea
 }
 
 function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
-  const settings = settingsOf(task);
-  if (!settings) return [`needs exactly one readable lease settings file, at ${LEASE_SETTINGS_PATH}. ${FIX}`];
+  const settings = parseLeaseSettings(task);
+  if (!settings) return [`needs exactly one readable lease settings file, at ${LEASE_SETTINGS_PATH}. ${FIX_HINT}`];
   const { workerOwner, workerLease } = kvPaths(job.Namespace ?? "");
   return [
     settings.owner !== "nomad" &&
@@ -157,11 +159,11 @@ export const leasedWorker: JobRule = {
     if (job.ID !== JOBS.worker) return [];
     return tasks(job, (task) => [
       ...commandViolations(task),
-      textAt(task, LEASE_PROGRAM_PATH) !== programText("worker-lease.mjs") &&
-        `needs exactly one copy of this repository's lease program, at ${LEASE_PROGRAM_PATH}: only that program is verified by the model and the drill. ${FIX}`,
+      templateTextAt(task, LEASE_PROGRAM_PATH) !== programText("worker-lease.mjs") &&
+        `needs exactly one copy of this repository's lease program, at ${LEASE_PROGRAM_PATH}: only that program is verified by the model and the drill. ${FIX_HINT}`,
       task.KillSignal !== "SIGTERM" &&
         `is stopped by ${task.KillSignal}: the lease program releases the lease on SIGTERM. Fix: use SIGTERM`,
-      task.Consul === undefined && `has no Consul identity: it cannot acquire the lease without a token. ${FIX}`,
+      task.Consul === undefined && `has no Consul identity: it cannot acquire the lease without a token. ${FIX_HINT}`,
       ...settingsViolations(job, task),
     ]);
   },

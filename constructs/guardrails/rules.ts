@@ -7,7 +7,7 @@ import { secretsFromVault } from "./secrets";
 import { ownVariables, singleWorker, workerOnlyEnv } from "./worker";
 
 /** Returns whether the restart policy omits a field, which Nomad would fill in with its own default. */
-function incompleteRestart({ RestartPolicy }: ReadGroup): boolean {
+function hasIncompleteRestartPolicy({ RestartPolicy }: ReadGroup): boolean {
   return (["Attempts", "Interval", "Delay", "Mode"] as const).some((field) => RestartPolicy?.[field] === undefined);
 }
 
@@ -117,7 +117,7 @@ export const JOB_RULES: readonly JobRule[] = [
               `service ${service.Name}: a check's timeout is not shorter than its interval, so checks pile up. Fix: shorten it`,
           ),
         ),
-        incompleteRestart(group) &&
+        hasIncompleteRestartPolicy(group) &&
           "has no complete restart policy: Nomad's default gives up after a few attempts. Fix: set every field",
         // The backup stream needs no service, because it has no callers. The guardian monitors the age of its latest
         // recovery point.
@@ -156,9 +156,10 @@ export const JOB_RULES: readonly JobRule[] = [
  * violation is returned.
  */
 export function jobViolations(job: ReadJob): string[] {
-  const breaches = (rule: JobRule): string[] => rule.check(job).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
+  const violationsOf = (rule: JobRule): string[] =>
+    rule.check(job).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
   try {
-    return JOB_RULES.flatMap(breaches);
+    return JOB_RULES.flatMap(violationsOf);
   } catch (error) {
     if (error instanceof Misshapen) return [`[${knownFields.id}] ${job.ID}: ${error.message}`];
     throw error;

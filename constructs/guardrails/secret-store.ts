@@ -39,7 +39,7 @@ function policyViolations({ name = "", rules_hcl: rules = "", job_acl: workload 
     const excess = [...body.matchAll(/"([\w-]+)"/g)]
       .map(([, capability]) => capability)
       .filter((capability) => capability !== "deny" && !allowed.includes(capability));
-    if (excess.length === 0 || !reachesSecrets(pattern)) return [];
+    if (excess.length === 0 || !matchesSecretPaths(pattern)) return [];
     return [
       `[own-secrets] policy ${name}: grants ${excess.join(", ")} on ${pattern}, which covers secrets: ` +
         "a job may only read its own, and the reader token none. Fix: name exact paths",
@@ -47,7 +47,7 @@ function policyViolations({ name = "", rules_hcl: rules = "", job_acl: workload 
   });
 }
 
-function reachesSecrets(pattern: string): boolean {
+function matchesSecretPaths(pattern: string): boolean {
   const glob = new RegExp(`^${pattern.replace(/[^\w*]/g, "\\$&").replaceAll("*", ".*")}$`);
   return (
     SECRET_FOLDERS.test(pattern) ||

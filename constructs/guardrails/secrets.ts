@@ -24,13 +24,13 @@ export const SECRET_PATTERNS: readonly (readonly [string, RegExp])[] = [
 /**
  * SECRET_PATTERNS optimized for detection. One letter of a URL's scheme is enough; `[a-z]+` would rescan every word.
  */
-const DETECTORS = SECRET_PATTERNS.map(
+const SECRET_DETECTORS = SECRET_PATTERNS.map(
   ([what, { source, flags }]) => [what, new RegExp(source.replace(/^\[a-z\]\+/, "[a-z]"), flags)] as const,
 );
 
 /** Returns the kinds of secret that a text appears to contain. */
 export function detectSecrets(text: string): string[] {
-  return DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
+  return SECRET_DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
 }
 
 /** Matches names that imply a secret even though no catalog lists them, such as PGPASSWORD or SMTP_TOKEN. */
@@ -38,15 +38,18 @@ const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
 const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_NAME.test(key);
 
 /** Returns the secret keys that a text assigns, as in `API_TOKEN=plain`. */
-function assignedIn(text: string): string[] {
+function findAssignedSecretKeys(text: string): string[] {
   return [...text.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})\s*=/g)]
     .map(([, key]) => key)
     .filter((key) => SECRET_KEYS.has(key));
 }
 
 /** Returns the secret keys that appear as keys of a map, or are assigned inside its values. */
-function inMap(map: unknown): string[] {
-  return [...Object.keys(map ?? {}).filter(isSecret), ...texts(Object.values(map ?? {})).flatMap(assignedIn)];
+function findSecretKeysInMap(map: unknown): string[] {
+  return [
+    ...Object.keys(map ?? {}).filter(isSecret),
+    ...texts(Object.values(map ?? {})).flatMap(findAssignedSecretKeys),
+  ];
 }
 
 /** Returns the `Meta` of a job, group, task or service. ApiJob declares that field only on the job. */
@@ -54,17 +57,17 @@ function metaOf(part: object): unknown {
   return Object.entries(part).find(([key]) => key === "Meta")?.[1];
 }
 
-const shown = (what: string, keys: readonly string[]): string[] =>
+const exposedSecretMessages = (what: string, keys: readonly string[]): string[] =>
   [...new Set(keys)].map(
     (key) =>
       `has the secret ${key} in its ${what}: anyone who can read the job can see it. Fix: read it from the secret store in a template`,
   );
 
 /** The only task that calls Vault's API directly. It takes the Vault snapshot, if the environment permits that. */
-const CALLS_VAULT = { job: JOBS.backup, task: "collect" } as const;
+const VAULT_API_TASK = { job: JOBS.backup, task: "collect" } as const;
 
 /** The tasks that call Nomad's API. Without Vault, their token can also read their job's secrets. */
-const CALLS_NOMAD: ReadonlySet<string> = new Set([
+const NOMAD_API_TASKS: ReadonlySet<string> = new Set([
   `${JOBS.guardian}/guardian`,
   `${JOBS.backup}/collect`,
   `${JOBS.backup}/report`,
@@ -72,13 +75,13 @@ const CALLS_NOMAD: ReadonlySet<string> = new Set([
 ]);
 
 function taskViolations(job: string | undefined, task: ReadTask): (string | false)[] {
-  const callsVault = job === CALLS_VAULT.job && task.Name === CALLS_VAULT.task;
+  const callsVault = job === VAULT_API_TASK.job && task.Name === VAULT_API_TASK.task;
   return [
-    ...shown("plain environment", inMap(task.Env)),
-    ...shown("command line", texts(task.Config).flatMap(assignedIn)),
-    ...shown("meta", inMap(metaOf(task))),
+    ...exposedSecretMessages("plain environment", findSecretKeysInMap(task.Env)),
+    ...exposedSecretMessages("command line", texts(task.Config).flatMap(findAssignedSecretKeys)),
+    ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(task))),
     ...(task.Templates ?? []).flatMap((template) =>
-      shown(
+      exposedSecretMessages(
         `template ${template.DestPath}, not as a field inside {{ with secret … }} or {{ with nomadVar "secrets/…" }}`,
         plainlyAssigned(template.EmbeddedTmpl ?? "", SECRET_KEYS, template.Envvars === true),
       ),
@@ -93,7 +96,7 @@ function taskViolations(job: string | undefined, task: ReadTask): (string | fals
       "gets its Vault token as a file (Vault.DisableFile is not true): any process in the task could read its secrets with it. Fix: set DisableFile to true",
     (task.Identity?.Env === true || task.Identity?.File === true) &&
       jobsWithSecrets().some((reader) => reader === job) &&
-      !CALLS_NOMAD.has(`${job}/${task.Name}`) &&
+      !NOMAD_API_TASKS.has(`${job}/${task.Name}`) &&
       "gets its Nomad token (Identity.Env or Identity.File): any process in the task could read all of its job's secret variables with it. Fix: remove callsNomad",
   ];
 }
@@ -151,12 +154,15 @@ export const secretsFromVault: JobRule = {
       ...detectSecrets(text).map(
         (what) => `contains what looks like ${what}. Fix: move it to the secret store and read it in a template`,
       ),
-      ...shown("meta", inMap(job.Meta)),
+      ...exposedSecretMessages("meta", findSecretKeysInMap(job.Meta)),
       ...groups(job, (group) => [
-        ...shown("meta", inMap(metaOf(group))),
+        ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(group))),
         ...(group.Services ?? []).flatMap((service) => [
-          ...shown(`meta of service ${service.Name}`, inMap(metaOf(service))),
-          ...shown(`tags of service ${service.Name}`, (service.Tags ?? []).flatMap(assignedIn)),
+          ...exposedSecretMessages(`meta of service ${service.Name}`, findSecretKeysInMap(metaOf(service))),
+          ...exposedSecretMessages(
+            `tags of service ${service.Name}`,
+            (service.Tags ?? []).flatMap(findAssignedSecretKeys),
+          ),
         ]),
       ]),
       ...tasks(job, (task) => taskViolations(job.ID, task)),

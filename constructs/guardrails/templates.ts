@@ -1,7 +1,7 @@
 /** A minimal parser of Nomad templates for the guardrails. It finds assignments and the blocks that enclose them. */
 import { secretVariable } from "../../contracts/secrets";
 
-const ACTION = /\{\{-?\s*([\s\S]*?)\s*-?\}\}/g;
+const TEMPLATE_ACTION = /\{\{-?\s*([\s\S]*?)\s*-?\}\}/g;
 
 interface StoreSyntax {
   /** Matches the template action that opens a block in which a secret's fields are readable. */
@@ -25,20 +25,20 @@ function storeSyntax(opens: RegExp, value: RegExp): StoreSyntax {
   };
 }
 
-const STORES: readonly StoreSyntax[] = [
+const STORE_SYNTAXES: readonly StoreSyntax[] = [
   storeSyntax(/^with secret "[^"]+"$/, /\.Data\.data\.\w+|index \.Data\.data "\w+"/),
   // Only variables under the secrets path count. Terraform writes all others, so their values are in its state.
   storeSyntax(new RegExp(`^with nomadVar "${secretVariable('[^"]+')}"$`), /\.\w+\.Value|\(index \. "\w+"\)\.Value/),
 ];
 
 /** Returns the offset ranges of a template that are inside a block that reads a secret. */
-function insideSecrets(template: string, opens: RegExp): (readonly [from: number, to: number])[] {
+function findSecretBlockRanges(template: string, opens: RegExp): (readonly [from: number, to: number])[] {
   const open: { readonly at: number; secret: boolean }[] = [];
   const found: (readonly [number, number])[] = [];
   const close = (block: (typeof open)[number] | undefined, at: number): void => {
     if (block?.secret) found.push([block.at, at]);
   };
-  for (const match of template.matchAll(ACTION)) {
+  for (const match of template.matchAll(TEMPLATE_ACTION)) {
     const [whole, action] = match;
     if (/^(if|range|with|define|block)\b/.test(action))
       open.push({ at: match.index + whole.length, secret: opens.test(action) });
@@ -59,7 +59,7 @@ function insideSecrets(template: string, opens: RegExp): (readonly [from: number
  * file, which may pass on the value of a shell or program variable
  */
 export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asEnv: boolean): string[] {
-  const stores = STORES.map((store) => ({ ...store, inside: insideSecrets(template, store.opens) }));
+  const stores = STORE_SYNTAXES.map((store) => ({ ...store, inside: findSecretBlockRanges(template, store.opens) }));
   return [...template.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})(["']?)([ \t]*)([:=])[ \t]*([^\n]*)/g)].flatMap(
     (match) => {
       const [, key, quote, space, sign, rest] = match;
@@ -82,7 +82,7 @@ export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asE
  * Returns the paths of the Nomad variables that a template reads, with undefined for each path that is not a literal.
  */
 export function variablesRead(template: string): (string | undefined)[] {
-  return [...template.matchAll(ACTION)].flatMap(([, action]) =>
+  return [...template.matchAll(TEMPLATE_ACTION)].flatMap(([, action]) =>
     [...action.matchAll(/\bnomadVar(?:Exists)?\b(?:\s+"([^"]*)")?|\bnomadVarList\w*/g)].map(
       ([, path]) => path as string | undefined,
     ),

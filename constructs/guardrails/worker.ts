@@ -14,7 +14,7 @@ const runsWorker = (task: ReadTask): boolean =>
   texts([task.Config, task.Env, task.Templates]).some((text) => ENTRY_POINT.test(text));
 
 /** Job blocks that make Nomad run a job more than once. */
-const REPEATS = ["Periodic", "ParameterizedJob", "Multiregion"];
+const MULTI_RUN_BLOCKS = ["Periodic", "ParameterizedJob", "Multiregion"];
 
 /**
  * Checks the worker's disconnect policy. LostAfter and StopOnClientAfter are forbidden: in measurements, replacement
@@ -33,13 +33,13 @@ function disconnectViolation({ Disconnect }: ReadGroup): string | false {
   );
 }
 
-function worker(job: ReadJob): string[] {
+function workerJobViolations(job: ReadJob): string[] {
   const count = job.TaskGroups?.length ?? 0;
   return [
     ...(job.Type === "service"
       ? []
       : [`has type ${job.Type}: only a service job keeps one allocation running. Fix: use a singleton group`]),
-    ...REPEATS.filter((key) => Object.hasOwn(job, key)).map(
+    ...MULTI_RUN_BLOCKS.filter((key) => Object.hasOwn(job, key)).map(
       (key) => `has ${key}: it would start more workers. Fix: remove it`,
     ),
     ...(count === 1 ? [] : [`has ${count} groups: each would run a worker. Fix: keep one`]),
@@ -63,7 +63,7 @@ function worker(job: ReadJob): string[] {
 }
 
 /** Checks that only one task runs the worker's entry point, and only in the worker job. */
-function entryPoint(job: ReadJob): string[] {
+function entryPointViolations(job: ReadJob): string[] {
   if (job.ID !== JOBS.worker)
     return tasks(job, (task) => [
       runsWorker(task) &&
@@ -103,11 +103,11 @@ export const singleWorker: JobRule = {
     "the worker's program in a script of another job",
     "the worker's program in two tasks",
   ],
-  check: (job) => [...(job.ID === JOBS.worker ? worker(job) : []), ...entryPoint(job)],
+  check: (job) => [...(job.ID === JOBS.worker ? workerJobViolations(job) : []), ...entryPointViolations(job)],
 };
 
 /** Jobs that may set the BINANCE_ variables, which start their programs. The worker's program reads none of them. */
-const OF_BINANCE: readonly (string | undefined)[] = [JOBS.binance, JOBS.binanceBackfill];
+const BINANCE_JOBS: readonly (string | undefined)[] = [JOBS.binance, JOBS.binanceBackfill];
 
 export const workerOnlyEnv: JobRule = {
   id: "worker-only-env",
@@ -130,7 +130,7 @@ export const workerOnlyEnv: JobRule = {
     return tasks(job, (task) => {
       const named = keysNamedIn([task.Env, task.Config, task.Templates]);
       return [...WORKER_ONLY_KEYS]
-        .filter((key) => named.has(key) && !(OF_BINANCE.includes(job.ID) && key.startsWith("BINANCE_")))
+        .filter((key) => named.has(key) && !(BINANCE_JOBS.includes(job.ID) && key.startsWith("BINANCE_")))
         .map(
           (key) => `sets ${key}: the same scheduler would run in a second process. Fix: set it in ${JOBS.worker} only`,
         );

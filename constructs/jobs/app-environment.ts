@@ -33,8 +33,8 @@ export function serviceUrl(env: Environment, service: "api" | "frontend" | "rl-s
 export function appEnvironment(env: Environment, service: AppService): EnvSpec {
   const spec: EnvSpec = {
     ...platformValues(env, service),
-    ...fromVariable(MARKET_VARIABLE, marketValues(env, service)),
-    ...fromVariable(tuningVariable(service), tuningValues(env, service)),
+    ...variableSources(MARKET_VARIABLE, marketValues(env, service)),
+    ...variableSources(tuningVariable(service), tuningValues(env, service)),
     ...secretSources(service),
   };
   const errors = validateEnv(service, spec);
@@ -72,14 +72,14 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
   };
   switch (service) {
     case "api":
-      return literals({ ...backend, PORT: String(DEFAULT_PORTS.api) });
+      return literalSources({ ...backend, PORT: String(DEFAULT_PORTS.api) });
     case "worker":
-      return literals({ ...backend, BINGX_WS_ENABLED: "true", METRICS_PORT: String(WORKER_METRICS_PORT) });
+      return literalSources({ ...backend, BINGX_WS_ENABLED: "true", METRICS_PORT: String(WORKER_METRICS_PORT) });
     case "frontend":
       // Set both names, because different pages of the frontend read different ones.
-      return literals({ API_BASE_URL: serviceUrl(env, "api"), NEXT_PUBLIC_API_BASE_URL: serviceUrl(env, "api") });
+      return literalSources({ API_BASE_URL: serviceUrl(env, "api"), NEXT_PUBLIC_API_BASE_URL: serviceUrl(env, "api") });
     case "rl-service":
-      return literals({
+      return literalSources({
         RL_ENV: "production",
         RL_SERVICE_HOST: "0.0.0.0",
         RL_SERVICE_PORT: String(DEFAULT_PORTS.rlService),
@@ -99,11 +99,11 @@ function secretSources(service: AppService): EnvSpec {
   );
 }
 
-function literals(values: Record<string, string>): EnvSpec {
+function literalSources(values: Record<string, string>): EnvSpec {
   return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, { from: "value", value } as EnvSource]));
 }
 
-function fromVariable(path: string, values: Record<string, string>): EnvSpec {
+function variableSources(path: string, values: Record<string, string>): EnvSpec {
   return Object.fromEntries(
     Object.entries(values).map(([key, value]) => [key, { from: "variable", path, value } as EnvSource]),
   );

@@ -31,7 +31,7 @@ import { statefulDeadline } from "./stateful";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
 
 export function apiJob(env: Environment, lock: ImageLock): JobSpec {
-  return replicated(env, lock, {
+  return replicatedServiceJob(env, lock, {
     service: "api",
     image: "backend",
     command: ["bun", "run", "src/api/server.ts"],
@@ -49,7 +49,7 @@ export function apiJob(env: Environment, lock: ImageLock): JobSpec {
 }
 
 export function frontendJob(env: Environment, lock: ImageLock): JobSpec {
-  return replicated(env, lock, {
+  return replicatedServiceJob(env, lock, {
     service: "frontend",
     image: "frontend",
     to: DEFAULT_PORTS.frontend,
@@ -63,7 +63,7 @@ export function frontendJob(env: Environment, lock: ImageLock): JobSpec {
 }
 
 export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
-  return replicated(env, lock, {
+  return replicatedServiceJob(env, lock, {
     service: "rl-service",
     image: "rlService",
     to: DEFAULT_PORTS.rlService,
@@ -102,7 +102,7 @@ interface ReplicatedService {
   readonly rationale: string;
 }
 
-function replicated(env: Environment, lock: ImageLock, s: ReplicatedService): JobSpec {
+function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedService): JobSpec {
   const job = APP_SERVICE_JOB[s.service];
   const variables = appEnvironment(env, s.service);
   return {

@@ -7,7 +7,7 @@ import { STREAM_SNAPSHOT_TAG, TAG_PREFIXES } from "../../contracts/backup-stream
 import { loadShellScript } from "../shell-script";
 
 /** An awk function that converts an RFC 3339 timestamp to Unix seconds. */
-const EPOCH = `function epoch(text,   year, month, days, zone, offset) {
+const AWK_EPOCH_FUNCTION = `function epoch(text,   year, month, days, zone, offset) {
   year = substr(text, 1, 4) + 0
   month = substr(text, 6, 2) + 0
   if (month < 3) { year -= 1; month += 12 }
@@ -21,7 +21,7 @@ const EPOCH = `function epoch(text,   year, month, days, zone, offset) {
 
 /** An awk program that converts `restic snapshots --json` into a table with one row per snapshot. */
 export const TABLE_PROGRAM: string =
-  EPOCH +
+  AWK_EPOCH_FUNCTION +
   loadShellScript("constructs/jobs/backup-table.awk", {
     SNAPSHOT_TAG,
     STREAM_SNAPSHOT_TAG,
@@ -35,4 +35,4 @@ export const TABLE_PROGRAM: string =
   });
 
 /** An awk program that reads the snapshot table, newest first, and prints the rows that the retention policy keeps. */
-export const RETENTION_PROGRAM: string = EPOCH + loadShellScript("constructs/jobs/backup-retention.awk");
+export const RETENTION_PROGRAM: string = AWK_EPOCH_FUNCTION + loadShellScript("constructs/jobs/backup-retention.awk");

@@ -26,9 +26,9 @@ import { secretAccess } from "./secret-syntax";
 import { statefulDeadline } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
-const STREAMS = `${BACKUP_MOUNT}/${STREAMS_FOLDER}`;
+const STREAMS_PATH = `${BACKUP_MOUNT}/${STREAMS_FOLDER}`;
 /** Upper limit for the idle timeout after which the WAL receiver and Postgres drop their connection. */
-const LONGEST_SILENCE = Duration.seconds(10);
+const MAX_REPLICATION_TIMEOUT = Duration.seconds(10);
 
 export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
   return {
@@ -38,7 +38,7 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.backup,
     rationale:
-      `timeout ${timeoutSeconds(env)} s: Postgres' shutdown waits this long for a frozen receiver; ` +
+      `timeout ${replicationTimeoutSeconds(env)} s: Postgres' shutdown waits this long for a frozen receiver; ` +
       `not on the data node: one lost node must not take both`,
     group: {
       kind: "system",
@@ -54,7 +54,7 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
       shutdownDelay: Duration.seconds(0),
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
-      tasks: [receiver(env, lock), mirror(env, lock)],
+      tasks: [walReceiverTask(env, lock), objectMirrorTask(env, lock)],
     },
   };
 }
@@ -63,11 +63,11 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
  * Returns the replication timeout. It is a fraction of Postgres' kill timeout, because a fast shutdown waits for the
  * WAL senders and needs most of that time for its checkpoint.
  */
-function timeoutSeconds({ dataPlane }: Environment): number {
-  return Math.max(3, Math.min(LONGEST_SILENCE.seconds, Math.floor(dataPlane.killTimeout.seconds / 3)));
+function replicationTimeoutSeconds({ dataPlane }: Environment): number {
+  return Math.max(3, Math.min(MAX_REPLICATION_TIMEOUT.seconds, Math.floor(dataPlane.killTimeout.seconds / 3)));
 }
 
-function commonTask(env: Environment): Omit<TaskSpec, "name" | "image" | "resources"> {
+function sharedTaskSettings(env: Environment): Omit<TaskSpec, "name" | "image" | "resources"> {
   return {
     // The stream is unencrypted, so only root may read it.
     user: "root",
@@ -81,19 +81,19 @@ function commonTask(env: Environment): Omit<TaskSpec, "name" | "image" | "resour
   };
 }
 
-function receiver(env: Environment, lock: ImageLock): TaskSpec {
+function walReceiverTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
-    ...commonTask(env),
+    ...sharedTaskSettings(env),
     name: "wal",
     image: imageReference(env.images.postgres, lock.postgres),
     entrypoint: ["/bin/bash", "/local/wal-receiver.sh"],
     env: {
       POSTGRES_SERVER: `host=${serviceName("postgres")}.service.${env.consul.domain} port=${env.ports.postgres} user=${BACKUP_ROLE}`,
-      STREAMS_FOLDER: STREAMS,
+      STREAMS_FOLDER: STREAMS_PATH,
       WAL_SLOT,
       STREAM_SLOT_PREFIX,
       RESERVE_MIB: String(BACKUP_DISK_RESERVE.mib),
-      TIMEOUT_SECONDS: String(timeoutSeconds(env)),
+      TIMEOUT_SECONDS: String(replicationTimeoutSeconds(env)),
     },
     templates: [
       secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_DB_PASSWORD"]),
@@ -104,7 +104,7 @@ function receiver(env: Environment, lock: ImageLock): TaskSpec {
   };
 }
 
-function mirror(env: Environment, lock: ImageLock): TaskSpec {
+function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
   const { destination, format } = env.alerts;
   const settings: MirrorSettings = {
     environment: env.name,
@@ -112,7 +112,7 @@ function mirror(env: Environment, lock: ImageLock): TaskSpec {
     buckets: Object.values(CONVEX_BUCKETS).sort(),
     objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
     markerBucket: MARKER_BUCKET,
-    streamsFolder: STREAMS,
+    streamsFolder: STREAMS_PATH,
     reserveBytes: BACKUP_DISK_RESERVE.bytes,
     maxLagMs: env.dataPlane.backup.maxLag.milliseconds,
     statusVariable: STREAM_STATUS_VARIABLE,
@@ -121,7 +121,7 @@ function mirror(env: Environment, lock: ImageLock): TaskSpec {
     alerts: { destination, ...(format ? { format } : {}) },
   };
   return {
-    ...commonTask(env),
+    ...sharedTaskSettings(env),
     name: "mirror",
     image: imageReference(env.images.backend, lock.backend),
     command: "bun",

@@ -1,4 +1,4 @@
-# An awk program that converts `restic snapshots --json` into the snapshot table, which runtime/backup/snapshots.ts
+# An awk program that converts `restic snapshots --json` into the snapshot table, which runtime/backup/snapshot-table.ts
 # also reads. "-" marks an absent value. The columns are:
 #
 #   1 id  2 time (epoch)  3 base|stream  4 run id of the base  5 stream  6 from  7 until  8 started  9 system  10 pinned

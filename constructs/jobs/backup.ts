@@ -12,7 +12,7 @@ import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
 import { nodeWithoutData, type Environment } from "../../environments/schema";
-import type { Permission } from "../../runtime/backup/run";
+import type { SnapshotPermission } from "../../runtime/backup/run";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
@@ -27,7 +27,7 @@ import { secretEnvTemplate } from "./templates";
  * Timeout of each backup step, sized for the first full copy over a home internet connection. A hung run would block
  * all later runs.
  */
-const STEP_LIMIT = Duration.hours(1);
+const STEP_TIMEOUT = Duration.hours(1);
 /**
  * Time reserved at the end of each backup interval for the report and the next run's start. Intervals are at least five
  * minutes.
@@ -40,8 +40,8 @@ const RESERVE_MIB = String(BACKUP_DISK_RESERVE.mib);
  */
 const BALLAST_MIB = "128";
 /** Allowed clock skew between the two nodes. Their clocks are synchronized, which the lease also depends on. */
-const CLOCK_MARGIN = Duration.minutes(2);
-const VAULT_AUTHORITY = "local/vault-ca.pem";
+const MAX_CLOCK_SKEW = Duration.minutes(2);
+const VAULT_CA_PATH = "local/vault-ca.pem";
 
 export function backupJob(env: Environment, lock: ImageLock): JobSpec {
   const { backup } = env.dataPlane;
@@ -54,7 +54,7 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
     rationale:
       `every ${backup.interval}: the RPO when both app nodes are lost; no overlapping runs: ` +
       `they would prune the same repository; ` +
-      `each step times out after ${STEP_LIMIT}, since a hung run blocks all later ones; ` +
+      `each step times out after ${STEP_TIMEOUT}, since a hung run blocks all later ones; ` +
       `on the data node only while the other app node is unavailable: one lost node must not take data and backups`,
     group: {
       kind: "periodic",
@@ -66,7 +66,13 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
       services: [],
       restart: RESTART_BEFORE_NEXT_RUN,
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
-      tasks: [database(env, lock), collect(env, lock), repository(env, lock), report(env, lock), clean(env, lock)],
+      tasks: [
+        databaseTask(env, lock),
+        collectTask(env, lock),
+        resticTask(env, lock),
+        reportTask(env, lock),
+        cleanupTask(env, lock),
+      ],
     },
   };
 }
@@ -75,7 +81,9 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
  * Returns the settings shared by the backup's tasks. Tasks restic, database and collect run concurrently, and
  * coordinate through files.
  */
-function step(env: Environment): Pick<TaskSpec, "killSignal" | "killTimeout" | "dnsServer" | "init" | "vaultRole"> {
+function sharedTaskSettings(
+  env: Environment,
+): Pick<TaskSpec, "killSignal" | "killTimeout" | "dnsServer" | "init" | "vaultRole"> {
   return {
     killSignal: "SIGTERM",
     // Killing a task is safe: an interrupted run leaves no snapshot, and the next run starts over.
@@ -86,33 +94,36 @@ function step(env: Environment): Pick<TaskSpec, "killSignal" | "killTimeout" | "
   };
 }
 
-function database(env: Environment, lock: ImageLock): TaskSpec {
+function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
-    ...step(env),
+    ...sharedTaskSettings(env),
     name: "database",
     image: imageReference(env.images.postgres, lock.postgres),
     entrypoint: ["/bin/bash", "/local/database.sh"],
     env: {
       POSTGRES_SERVER: `host=${serviceName("postgres")}.service.${env.consul.domain} port=${env.ports.postgres} user=${BACKUP_ROLE}`,
-      STEP_SECONDS: String(STEP_LIMIT.seconds),
+      STEP_SECONDS: String(STEP_TIMEOUT.seconds),
       AWAIT_PLAN: "yes",
     },
-    templates: [secretEnvTemplate(env, JOBS.backup, ["BACKUP_DB_PASSWORD"]), script("database", DATABASE_SCRIPT)],
+    templates: [
+      secretEnvTemplate(env, JOBS.backup, ["BACKUP_DB_PASSWORD"]),
+      scriptTemplate("database", DATABASE_SCRIPT),
+    ],
     resources: { cpuMhz: 200, memory: Size.mebibytes(256) },
     hook: "poststart",
   };
 }
 
-function collect(env: Environment, lock: ImageLock): TaskSpec {
+function collectTask(env: Environment, lock: ImageLock): TaskSpec {
   const { consul, vault } = env.dataPlane.backup.clusterSnapshots;
-  const authority = vaultAuthority(env);
+  const caPem = vaultCaPem(env);
   return {
-    ...program(env, lock, "collect"),
+    ...backupProgramTask(env, lock, "collect"),
     // The node's local Consul agent, which serves plain HTTP inside the tailnet.
     env: { CONSUL_HTTP_ADDR: `http://${NODE_TAILNET_ADDRESS}:${CLUSTER_PORTS.consulHttp}` },
     templates: [
-      ...programFiles(env),
-      ...(authority === undefined ? [] : [{ data: authority, destination: VAULT_AUTHORITY }]),
+      ...backupProgramTemplates(env),
+      ...(caPem === undefined ? [] : [{ data: caPem, destination: VAULT_CA_PATH }]),
       secretEnvTemplate(env, JOBS.backup, [
         "BACKUP_STORE_KEY_ID",
         "BACKUP_STORE_SECRET",
@@ -126,10 +137,10 @@ function collect(env: Environment, lock: ImageLock): TaskSpec {
   };
 }
 
-function report(env: Environment, lock: ImageLock): TaskSpec {
+function reportTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
-    ...program(env, lock, "report"),
-    templates: [...programFiles(env), secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS)],
+    ...backupProgramTask(env, lock, "report"),
+    templates: [...backupProgramTemplates(env), secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS)],
     resources: { cpuMhz: 50, memory: Size.mebibytes(128) },
     hook: "poststop",
   };
@@ -139,10 +150,10 @@ function report(env: Environment, lock: ImageLock): TaskSpec {
  * Returns a task that runs the backup program (runtime/backup) in the backend image, which has Bun and is already on
  * the nodes.
  */
-function program(env: Environment, lock: ImageLock, name: "collect" | "report"): Omit<TaskSpec, "resources"> {
+function backupProgramTask(env: Environment, lock: ImageLock, name: "collect" | "report"): Omit<TaskSpec, "resources"> {
   // Override the backend image's user: the tasks share the copied files, which only root may read.
   return {
-    ...step(env),
+    ...sharedTaskSettings(env),
     name,
     user: "root",
     image: imageReference(env.images.backend, lock.backend),
@@ -153,7 +164,7 @@ function program(env: Environment, lock: ImageLock, name: "collect" | "report"):
 }
 
 /** Returns the templates that deliver the backup program and its settings. */
-function programFiles(env: Environment): TemplateSpec[] {
+function backupProgramTemplates(env: Environment): TemplateSpec[] {
   const { clusterSnapshots, s3, deadManUrl } = env.dataPlane.backup;
   const { destination, format } = env.alerts;
   const settings = {
@@ -161,18 +172,18 @@ function programFiles(env: Environment): TemplateSpec[] {
     namespace: env.nomad.namespace,
     buckets: Object.values(CONVEX_BUCKETS).sort(),
     objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
-    deletedMarginMs: CLOCK_MARGIN.milliseconds,
-    stepMs: STEP_LIMIT.milliseconds,
+    deletedMarginMs: MAX_CLOCK_SKEW.milliseconds,
+    stepMs: STEP_TIMEOUT.milliseconds,
     reserveBytes: BACKUP_DISK_RESERVE.bytes,
     dataNode: env.dataPlane.node,
     backupNode: nodeWithoutData(env).name,
     clusterSnapshots: {
-      consul: permission(clusterSnapshots.consul),
+      consul: normalizePermission(clusterSnapshots.consul),
       ...(env.vault && {
         vault: {
-          ...permission(clusterSnapshots.vault ?? { permitted: false, reason: "the setting is left out" }),
+          ...normalizePermission(clusterSnapshots.vault ?? { permitted: false, reason: "the setting is left out" }),
           address: env.vault.address,
-          ...(vaultAuthority(env) === undefined ? {} : { caFile: `/${VAULT_AUTHORITY}` }),
+          ...(vaultCaPem(env) === undefined ? {} : { caFile: `/${VAULT_CA_PATH}` }),
         },
       }),
     },
@@ -186,7 +197,7 @@ function programFiles(env: Environment): TemplateSpec[] {
   ];
 }
 
-function permission(setting: Permission): Permission {
+function normalizePermission(setting: SnapshotPermission): SnapshotPermission {
   return setting.permitted ? { permitted: true } : { permitted: false, reason: setting.reason };
 }
 
@@ -194,18 +205,18 @@ function permission(setting: Permission): Permission {
  * Returns the PEM of the CA that verifies Vault's certificate, if one is configured. A lab's CA file does not exist
  * until its first deploy, but neither does its Vault.
  */
-function vaultAuthority(env: Environment): string | undefined {
+function vaultCaPem(env: Environment): string | undefined {
   const { vault } = env.dataPlane.backup.clusterSnapshots;
   if (!vault?.permitted || !vault.authority) return undefined;
   if ("pem" in vault.authority) return vault.authority.pem;
   return existsSync(vault.authority.file) ? readText(vault.authority.file) : undefined;
 }
 
-function repository(env: Environment, lock: ImageLock): TaskSpec {
+function resticTask(env: Environment, lock: ImageLock): TaskSpec {
   const { interval, keepLast, keepDaily, keepWeekly, checkEvery, s3 } = env.dataPlane.backup;
   const { baseEvery, keepWal, maxLag, maxSlotWal } = env.dataPlane.backup;
   return {
-    ...step(env),
+    ...sharedTaskSettings(env),
     name: "restic",
     image: imageReference(env.images.restic, lock.restic),
     entrypoint: ["/bin/sh", "/local/restic.sh"],
@@ -230,15 +241,15 @@ function repository(env: Environment, lock: ImageLock): TaskSpec {
       DATA_NODE_RESERVE_MIB: String(Number(RESERVE_MIB) + Math.ceil(maxSlotWal.bytes / 2 ** 20)),
       BALLAST_MIB,
       CHECK_SECONDS: String(checkEvery.seconds),
-      STEP_SECONDS: String(STEP_LIMIT.seconds),
+      STEP_SECONDS: String(STEP_TIMEOUT.seconds),
       RESERVE_MIB,
       RUN_SECONDS: String(interval.seconds - RUN_MARGIN.seconds),
       ...(s3 ? { S3_REPOSITORY: s3.repository, S3_REGION: s3.region } : {}),
     },
     templates: [
-      keyFile(env),
-      keyBeforeFile(env),
-      script("restic", RESTIC_SCRIPT),
+      backupKeyTemplate(env),
+      previousKeysTemplate(env),
+      scriptTemplate("restic", RESTIC_SCRIPT),
       secretEnvTemplate(env, JOBS.backup, ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"]),
     ],
     resources: { cpuMhz: 300, memory: Size.mebibytes(512), memoryMax: Size.gibibytes(1) },
@@ -250,8 +261,8 @@ function repository(env: Environment, lock: ImageLock): TaskSpec {
  * Returns the task that deletes the unencrypted copies after every run, whether or not it succeeded. Nomad would keep
  * them in the finished allocation's directory for some time.
  */
-function clean(env: Environment, lock: ImageLock): TaskSpec {
-  const { vaultRole: _, ...common } = step(env);
+function cleanupTask(env: Environment, lock: ImageLock): TaskSpec {
+  const { vaultRole: _, ...common } = sharedTaskSettings(env);
   return {
     ...common,
     name: "clean",
@@ -270,7 +281,7 @@ function clean(env: Environment, lock: ImageLock): TaskSpec {
 /**
  * Returns the template that writes the backup key to a file, which keeps it out of restic's environment and arguments.
  */
-function keyFile(env: Environment): TemplateSpec {
+function backupKeyTemplate(env: Environment): TemplateSpec {
   const { path, field } = secretFor(JOBS.backup, "BACKUP_KEY");
   const syntax = secretSyntax(env);
   return {
@@ -284,7 +295,7 @@ function keyFile(env: Environment): TemplateSpec {
  * Returns the template that writes the previous backup keys, one per line, or an empty line if the key was never
  * rotated.
  */
-function keyBeforeFile(env: Environment): TemplateSpec {
+function previousKeysTemplate(env: Environment): TemplateSpec {
   const { path } = secretFor(JOBS.backup, "BACKUP_KEY");
   const syntax = secretSyntax(env);
   const keys = syntax.optional(BACKUP_KEY_BEFORE);
@@ -295,6 +306,6 @@ function keyBeforeFile(env: Environment): TemplateSpec {
   };
 }
 
-function script(name: string, data: string): TemplateSpec {
+function scriptTemplate(name: string, data: string): TemplateSpec {
   return { data, destination: `local/${name}.sh`, perms: "0755" };
 }

@@ -29,7 +29,7 @@ const HEALTH_PORT = port(9465);
  * A preload script that adds the health endpoint that the app's program lacks. It responds unless the process is stuck,
  * and does not keep the process alive.
  */
-const HEALTH = `Bun.serve({ port: ${HEALTH_PORT}, fetch: () => new Response("ok") }).unref();\n`;
+const HEALTH_SERVER_SCRIPT = `Bun.serve({ port: ${HEALTH_PORT}, fetch: () => new Response("ok") }).unref();\n`;
 
 export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
   return {
@@ -62,13 +62,13 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
       shutdownDelay: Duration.seconds(1),
       tasks: [
         {
-          ...program(env, lock, JOBS.binance, { BINANCE_WS_ENABLED: "true" }),
+          ...binanceTask(env, lock, JOBS.binance, { BINANCE_WS_ENABLED: "true" }),
           name: "binance",
           args: ["--preload", "/local/health.mjs", "run", "src/jobs/binance_worker.ts"],
           ports: ["health"],
           templates: [
             appDatabaseTemplate(env, JOBS.binance, "TIMESCALE_URL"),
-            { data: HEALTH, destination: "local/health.mjs" },
+            { data: HEALTH_SERVER_SCRIPT, destination: "local/health.mjs" },
           ],
         },
       ],
@@ -79,7 +79,7 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
 export function binanceBackfillJob(env: Environment, lock: ImageLock): JobSpec {
   const every = env.binance?.backfillEvery ?? Duration.minutes(5);
   const backfill = (kind: string, index: number): TaskSpec => ({
-    ...program(env, lock, JOBS.binanceBackfill, {
+    ...binanceTask(env, lock, JOBS.binanceBackfill, {
       BINANCE_BACKFILL_ENABLED: "true",
       // Override Nomad's index, which is 0 for every backfill because each is a separate group.
       NOMAD_ALLOC_INDEX: String(index),
@@ -110,11 +110,11 @@ export function binanceBackfillJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-function program(
+function binanceTask(
   env: Environment,
   lock: ImageLock,
   job: typeof JOBS.binance | typeof JOBS.binanceBackfill,
-  own: Readonly<Record<string, string>>,
+  extraEnv: Readonly<Record<string, string>>,
 ): Omit<TaskSpec, "name"> {
   const tuning = Object.entries(env.tuning.worker).filter(([key]) => key.startsWith("BINANCE_"));
   return {
@@ -126,7 +126,7 @@ function program(
       TIMESCALE_POOL_MAX: String(BINANCE_POOL),
       ...Object.fromEntries(tuning),
       BINANCE_MARKET_DATA_ENABLED: "true",
-      ...own,
+      ...extraEnv,
     },
     ...secretAccess(env, job),
     resources: { cpuMhz: 200, memory: Size.mebibytes(256), memoryMax: Size.gibibytes(2) },

@@ -67,7 +67,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
         },
         templates: [
           secretEnvTemplate(env, JOBS.convex, ["INSTANCE_SECRET", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]),
-          postgresUrl(env),
+          postgresUrlTemplate(env),
         ],
         ...secretAccess(env, JOBS.convex),
         resources: env.resources.convex,
@@ -85,7 +85,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
  * Returns the template for POSTGRES_URL. The URL has no path, because Convex appends its database name, and the
  * password is percent-encoded.
  */
-function postgresUrl(env: Environment): TemplateSpec {
+function postgresUrlTemplate(env: Environment): TemplateSpec {
   const { path, field } = secretFor(JOBS.convex, "CONVEX_DB_PASSWORD");
   const host = `${serviceName("postgres")}.service.${env.consul.domain}:${env.ports.postgres}`;
   const syntax = secretSyntax(env);

@@ -10,9 +10,9 @@ import { loadShellScript } from "../shell-script";
  * initialize a volume months later. A refusal leaves the file in place, which shows a resumed deploy that the volume
  * was never initialized.
  */
-const PERMITTED = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
+const VALID_PERMIT_CONDITION = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
 
-function refuse(program: string, volume: string): string {
+function refusalCommands(program: string, volume: string): string {
   return `echo "${program}: the volume at ${volume} is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
   echo "${program}: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
   exit 78`;
@@ -21,8 +21,8 @@ function refuse(program: string, volume: string): string {
 /** The volume guard for Postgres, which needs bash and root. It runs initdb atomically if a first boot is permitted. */
 export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/first-boot-postgres.sh", {
   FIRST_BOOT_PERMIT,
-  PERMITTED,
-  REFUSE_TO_START: refuse("postgres", "$PGDATA"),
+  PERMITTED: VALID_PERMIT_CONDITION,
+  REFUSE_TO_START: refusalCommands("postgres", "$PGDATA"),
 }).trimEnd();
 
 /**
@@ -30,8 +30,8 @@ export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/first-boot
  * format.
  */
 export const OBJECTSTORE_VOLUME_GUARD = `permit=/data/${FIRST_BOOT_PERMIT}
-if ${PERMITTED}; then mkdir -p /data/.minio.sys; fi
+if ${VALID_PERMIT_CONDITION}; then mkdir -p /data/.minio.sys; fi
 if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
-  ${refuse("minio", "/data")}
+  ${refusalCommands("minio", "/data")}
 fi
 rm -f "$permit"`;

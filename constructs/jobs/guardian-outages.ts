@@ -21,7 +21,7 @@ const RESOLVE_AFTER = Duration.seconds(10);
  * How long market data may be silent, in addition to the worker's flush interval. It leaves time to reconnect to the
  * exchange, and still pages within a minute.
  */
-const MAX_SILENCE = Duration.seconds(35);
+const MAX_FEED_SILENCE = Duration.seconds(35);
 
 export function outageSettings(env: Environment): OutageSettings {
   const { BINGX_WS_ENABLED = "true", BINGX_WS_FLUSH_INTERVAL_MS = "1000" } = env.tuning.worker;
@@ -54,6 +54,6 @@ export function outageSettings(env: Environment): OutageSettings {
     checkIntervalMs: CHECK_INTERVAL.milliseconds,
     pageAfterMs: PAGE_AFTER.milliseconds,
     resolveAfterMs: RESOLVE_AFTER.milliseconds,
-    ...(streams ? { maxSilenceMs: MAX_SILENCE.milliseconds + Number(BINGX_WS_FLUSH_INTERVAL_MS) } : {}),
+    ...(streams ? { maxSilenceMs: MAX_FEED_SILENCE.milliseconds + Number(BINGX_WS_FLUSH_INTERVAL_MS) } : {}),
   };
 }

@@ -7,11 +7,11 @@ import { JOBS, jobsOf, SYSTEM_JOBS, type JobName } from "../../contracts/service
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
-import type { StreamSettings } from "../../runtime/guardian/backup-stream";
+import type { StreamSettings } from "../../runtime/guardian/backup-stream-monitor";
 import type { OutageSettings } from "../../runtime/guardian/observer";
 import { outageSettings } from "./guardian-outages";
 
-interface Trigger {
+interface TriggerSettings {
   readonly windowMs: number;
   readonly threshold: number;
   readonly minimumSamples: number;
@@ -32,7 +32,7 @@ export interface GuardianSettings {
     readonly monitorIntervalMs: number;
     readonly lookBackMs: number;
   };
-  readonly triggers: Readonly<Record<keyof Environment["cutover"]["rollback"], Trigger>>;
+  readonly triggers: Readonly<Record<keyof Environment["cutover"]["rollback"], TriggerSettings>>;
   readonly keys: Pick<KvPaths, "workerOwner" | "workerLease" | "traffic" | "claims" | "tradingHalt">;
   readonly ledger: string;
   readonly alerts: AlertSettings;
@@ -107,49 +107,49 @@ const PROBE_INTERVAL = { longest: Duration.seconds(10), shortest: Duration.secon
 const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.seconds(1) };
 /** Bounds of the interval between ledger summaries. Entries are never deleted, so a watch period gets about 50. */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
-const SUMMARIES_A_WATCH = 50;
+const SUMMARIES_PER_WATCH = 50;
 
 /**
  * Polling interval for system jobs. Each poll is two small reads and runs with a probe round, so a dead gateway is
  * re-evaluated within ten seconds.
  */
-const SYSTEM_JOB_LOOK = Duration.seconds(5);
+const SYSTEM_JOB_POLL_INTERVAL = Duration.seconds(5);
 /**
  * Backoff between forced evaluations. A failing replacement allocation pulls its image, runs its hooks and fails within
  * 30 s. At the maximum, a broken image adds one allocation every ten minutes, and Nomad keeps each for hours.
  */
-const EVALUATION_PAUSE = { first: Duration.seconds(30), longest: Duration.minutes(10) };
+const EVALUATION_BACKOFF = { first: Duration.seconds(30), longest: Duration.minutes(10) };
 /**
  * Number of forced evaluations before an alert. The backoffs of 30, 60 and 120 s add up to three and a half minutes.
  */
 const ALERT_AFTER_EVALUATIONS = 3;
 
 /** Polling interval for jobs that Nomad has stopped retrying. Each poll is one small read per job. */
-const GIVEN_UP_LOOK = Duration.seconds(10);
+const FAILED_JOB_POLL_INTERVAL = Duration.seconds(10);
 /**
  * Backoff between reverts. A job that still fails does so within seconds. The one-minute cap gets all jobs running
  * within two minutes after an outage ends.
  */
-const REVIVAL_PAUSE = { first: Duration.seconds(15), longest: Duration.minutes(1) };
+const REVERT_BACKOFF = { first: Duration.seconds(15), longest: Duration.minutes(1) };
 /** Number of reverts before an alert, which is about two minutes. The alert says that the guardian keeps retrying. */
-const ALERT_AFTER_REVIVALS = 3;
+const ALERT_AFTER_REVERTS = 3;
 
-const COPIED = [
+const REPLICATED_JOBS = [
   ["api", JOBS.api],
   ["frontend", JOBS.frontend],
   ["rlService", JOBS.rlService],
 ] as const;
-const SPREAD_LOOK = Duration.seconds(5);
+const REBALANCE_POLL_INTERVAL = Duration.seconds(5);
 /** How long to wait before rebalancing, because a node that has just returned may fail again. */
-const SETTLED = Duration.seconds(15);
+const REBALANCE_DELAY = Duration.seconds(15);
 /** Period in which a job's rebalancing attempts are limited. If the other node is full, more attempts gain nothing. */
-const SPREAD_PAUSE = Duration.hours(1);
+const REBALANCE_LIMIT_PERIOD = Duration.hours(1);
 
 /**
  * Samples that one guardian round yields for each trigger. It requests the API's health and data, the RL service's
  * health, the ingestion runs and the retry queue.
  */
-const SAMPLES_A_ROUND = {
+const SAMPLES_PER_ROUND = {
   apiErrorRatio: 2,
   rlErrorRatio: 1,
   duplicateIngestionRuns: 1,
@@ -167,7 +167,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     names: readonly (keyof typeof rollback)[],
     bounds: { readonly longest: Duration; readonly shortest: Duration },
   ) => {
-    const wanted = names.map((name) => spacing(name, rollback[name], bounds.shortest));
+    const wanted = names.map((name) => roundIntervalMs(name, rollback[name], bounds.shortest));
     return clamp(Math.min(...wanted), bounds);
   };
   return {
@@ -183,14 +183,14 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       probeTimeoutMs: PROBE_TIMEOUT.milliseconds,
       readTimeoutMs: READ_TIMEOUT.milliseconds,
       runTimeoutMs: runTimeout(env).milliseconds,
-      monitorIntervalMs: Duration.minutes(workerSetting(env, "DATA_SOURCE_MONITOR_INTERVAL_MIN")).milliseconds,
+      monitorIntervalMs: Duration.minutes(numericWorkerSetting(env, "DATA_SOURCE_MONITOR_INTERVAL_MIN")).milliseconds,
       lookBackMs: watch.milliseconds,
     },
     triggers: {
-      duplicateIngestionRuns: trigger(rollback.duplicateIngestionRuns),
-      unresolvedConvexWriteFailures: trigger(rollback.unresolvedConvexWriteFailures),
-      apiErrorRatio: trigger(rollback.apiErrorRatio),
-      rlErrorRatio: trigger(rollback.rlErrorRatio),
+      duplicateIngestionRuns: triggerSettings(rollback.duplicateIngestionRuns),
+      unresolvedConvexWriteFailures: triggerSettings(rollback.unresolvedConvexWriteFailures),
+      apiErrorRatio: triggerSettings(rollback.apiErrorRatio),
+      rlErrorRatio: triggerSettings(rollback.rlErrorRatio),
     },
     keys: places.keys,
     ledger: places.ledger,
@@ -211,28 +211,28 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       maxLagMs: env.dataPlane.backup.maxLag.milliseconds,
     },
     systemJobs: {
-      ...appNodes(env),
+      ...appNodeFilter(env),
       ids: SYSTEM_JOBS,
-      lookIntervalMs: SYSTEM_JOB_LOOK.milliseconds,
-      firstPauseMs: EVALUATION_PAUSE.first.milliseconds,
-      longestPauseMs: EVALUATION_PAUSE.longest.milliseconds,
+      lookIntervalMs: SYSTEM_JOB_POLL_INTERVAL.milliseconds,
+      firstPauseMs: EVALUATION_BACKOFF.first.milliseconds,
+      longestPauseMs: EVALUATION_BACKOFF.longest.milliseconds,
       alertAfter: ALERT_AFTER_EVALUATIONS,
     },
     givenUpJobs: {
       ids: jobsOf(env).filter((job) => !SYSTEM_JOBS.includes(job)),
-      lookIntervalMs: GIVEN_UP_LOOK.milliseconds,
-      firstPauseMs: REVIVAL_PAUSE.first.milliseconds,
-      longestPauseMs: REVIVAL_PAUSE.longest.milliseconds,
-      alertAfter: ALERT_AFTER_REVIVALS,
+      lookIntervalMs: FAILED_JOB_POLL_INTERVAL.milliseconds,
+      firstPauseMs: REVERT_BACKOFF.first.milliseconds,
+      longestPauseMs: REVERT_BACKOFF.longest.milliseconds,
+      alertAfter: ALERT_AFTER_REVERTS,
     },
     spread: {
-      ...appNodes(env),
-      ids: COPIED.filter(([copies]) => env.replicas[copies] > 1)
+      ...appNodeFilter(env),
+      ids: REPLICATED_JOBS.filter(([copies]) => env.replicas[copies] > 1)
         .map(([, job]) => job)
         .filter((job) => job !== JOBS.rlService || env.rlServiceNode === undefined),
-      lookIntervalMs: SPREAD_LOOK.milliseconds,
-      settledMs: SETTLED.milliseconds,
-      longestPauseMs: SPREAD_PAUSE.milliseconds,
+      lookIntervalMs: REBALANCE_POLL_INTERVAL.milliseconds,
+      settledMs: REBALANCE_DELAY.milliseconds,
+      longestPauseMs: REBALANCE_LIMIT_PERIOD.milliseconds,
     },
     probeIntervalMs: interval(["apiErrorRatio", "rlErrorRatio"], PROBE_INTERVAL),
     readIntervalMs: interval(["duplicateIngestionRuns", "unresolvedConvexWriteFailures"], READ_INTERVAL),
@@ -240,18 +240,18 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
   };
 }
 
-function appNodes({ nomad, nodes }: Environment): { readonly nodes?: readonly string[] } {
+function appNodeFilter({ nomad, nodes }: Environment): { readonly nodes?: readonly string[] } {
   return nomad.adopt ? { nodes: nodes.map(({ name }) => name) } : {};
 }
 
 /** Returns how often the guardian records the state of all triggers in the ledger, even if nothing has changed. */
 export function guardianSummaryInterval({ cutover }: Environment): Duration {
-  return Duration.ms(clamp(cutover.watch.milliseconds / SUMMARIES_A_WATCH, SUMMARY_INTERVAL));
+  return Duration.ms(clamp(cutover.watch.milliseconds / SUMMARIES_PER_WATCH, SUMMARY_INTERVAL));
 }
 
 type RollbackTrigger = Environment["cutover"]["rollback"]["apiErrorRatio"];
 
-function trigger({ window, threshold, minimumSamples, missingData }: RollbackTrigger): Trigger {
+function triggerSettings({ window, threshold, minimumSamples, missingData }: RollbackTrigger): TriggerSettings {
   return { windowMs: window.milliseconds, threshold, minimumSamples, missingData };
 }
 
@@ -259,16 +259,16 @@ function trigger({ window, threshold, minimumSamples, missingData }: RollbackTri
  * Returns the round interval, in milliseconds, at which a trigger's window holds twice its minimum samples, so that a
  * late round does not make the verdict inconclusive.
  */
-function spacing(
-  name: keyof typeof SAMPLES_A_ROUND,
+function roundIntervalMs(
+  name: keyof typeof SAMPLES_PER_ROUND,
   { window, minimumSamples }: RollbackTrigger,
   shortest: Duration,
 ): number {
-  const rounds = Math.ceil(minimumSamples / SAMPLES_A_ROUND[name]);
+  const rounds = Math.ceil(minimumSamples / SAMPLES_PER_ROUND[name]);
   if (window.milliseconds < rounds * shortest.milliseconds) {
     throw new Error(
       `cutover.rollback.${name} needs ${minimumSamples} samples in ${window}, ` +
-        `but the guardian takes ${SAMPLES_A_ROUND[name]} every ${shortest} at most: ` +
+        `but the guardian takes ${SAMPLES_PER_ROUND[name]} every ${shortest} at most: ` +
         `its verdict would always be inconclusive; lower minimumSamples or lengthen the window in the environment file`,
     );
   }
@@ -282,7 +282,7 @@ function clamp(
   return Math.round(Math.min(longest.milliseconds, Math.max(shortest.milliseconds, milliseconds)));
 }
 
-function workerSetting(env: Environment, key: string): number {
+function numericWorkerSetting(env: Environment, key: string): number {
   return Number(env.tuning.worker[key] ?? entriesFor("worker").find((entry) => entry.key === key)?.default);
 }
 
@@ -291,6 +291,6 @@ function workerSetting(env: Environment, key: string): number {
  * returns the watch period, so that no run counts as abandoned.
  */
 export function runTimeout(env: Environment): Duration {
-  const minutes = workerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");
+  const minutes = numericWorkerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");
   return minutes > 0 ? Duration.minutes(minutes) : env.cutover.watch;
 }

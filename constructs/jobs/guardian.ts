@@ -29,7 +29,7 @@ import { secretAccess } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 /** Progress deadline of the guardian's deployment: enough for a ten-minute outage and the startup after it. */
-const LONGEST_OUTAGE = Duration.minutes(15);
+const PROGRESS_DEADLINE = Duration.minutes(15);
 
 export { GUARDIAN_PORT };
 
@@ -72,7 +72,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
       disconnect: { replace: true, reconcile: "keep_replacement" },
       // The guardian restarts jobs that Nomad has stopped retrying, but nothing does that for the guardian. Its
       // deployment must therefore outlast an outage.
-      update: { ...updatePolicy(env), progressDeadline: LONGEST_OUTAGE },
+      update: { ...updatePolicy(env), progressDeadline: PROGRESS_DEADLINE },
       shutdownDelay: SHUTDOWN_DELAY,
       tasks: [
         {

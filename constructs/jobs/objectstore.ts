@@ -29,7 +29,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
     },
     templates: [
       secretEnvTemplate(env, JOBS.objectstore, ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"]),
-      { data: START, destination: "local/start.sh", perms: "0755" },
+      { data: START_SCRIPT, destination: "local/start.sh", perms: "0755" },
     ],
     ...secretAccess(env, JOBS.objectstore),
     resources: env.resources.objectstore,
@@ -53,9 +53,9 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
         "BACKUP_STORE_SECRET",
       ]),
       { data: BUCKETS, destination: "local/buckets.sh", perms: "0755" },
-      json("convex-policy", CONVEX_POLICY),
-      json("backup-policy", BACKUP_POLICY),
-      json("lifecycle", lifecycle(env.dataPlane.backup.objectRetention)),
+      jsonTemplate("convex-policy", CONVEX_POLICY),
+      jsonTemplate("backup-policy", BACKUP_POLICY),
+      jsonTemplate("lifecycle", lifecycle(env.dataPlane.backup.objectRetention)),
     ],
     ...secretAccess(env, JOBS.objectstore),
     // Measured: the 2025-08 release of mc is OOM-killed at 128 MiB while it lists a user's policies.
@@ -82,7 +82,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
   });
 }
 
-function json(name: string, value: unknown): TemplateSpec {
+function jsonTemplate(name: string, value: unknown): TemplateSpec {
   return { data: `${JSON.stringify(value, null, 2)}\n`, destination: `local/${name}.json` };
 }
 
@@ -91,8 +91,8 @@ function json(name: string, value: unknown): TemplateSpec {
  */
 export const MARKER_BUCKET = "gvfx-backup-marker";
 
-const BUCKETS_OF_CONVEX = Object.values(CONVEX_BUCKETS).map((bucket) => `arn:aws:s3:::${bucket}`);
-const OBJECTS_OF_CONVEX = BUCKETS_OF_CONVEX.map((bucket) => `${bucket}/*`);
+const CONVEX_BUCKET_ARNS = Object.values(CONVEX_BUCKETS).map((bucket) => `arn:aws:s3:::${bucket}`);
+const CONVEX_OBJECT_ARNS = CONVEX_BUCKET_ARNS.map((bucket) => `${bucket}/*`);
 
 /**
  * The S3 policy of Convex's key, limited to its five buckets. The key may delete an object, which leaves a delete
@@ -105,7 +105,7 @@ export const CONVEX_POLICY = {
     {
       Effect: "Allow",
       Action: ["s3:GetBucketLocation", "s3:ListBucket", "s3:ListBucketMultipartUploads"],
-      Resource: BUCKETS_OF_CONVEX,
+      Resource: CONVEX_BUCKET_ARNS,
     },
     {
       Effect: "Allow",
@@ -117,9 +117,9 @@ export const CONVEX_POLICY = {
         "s3:ListMultipartUploadParts",
         "s3:PutObject",
       ],
-      Resource: OBJECTS_OF_CONVEX,
+      Resource: CONVEX_OBJECT_ARNS,
     },
-    { Effect: "Deny", Action: ["s3:DeleteObjectVersion"], Resource: OBJECTS_OF_CONVEX },
+    { Effect: "Deny", Action: ["s3:DeleteObjectVersion"], Resource: CONVEX_OBJECT_ARNS },
   ],
 };
 
@@ -133,9 +133,9 @@ export const BACKUP_POLICY = {
     {
       Effect: "Allow",
       Action: ["s3:GetBucketLocation", "s3:GetBucketVersioning", "s3:ListBucket", "s3:ListBucketVersions"],
-      Resource: BUCKETS_OF_CONVEX,
+      Resource: CONVEX_BUCKET_ARNS,
     },
-    { Effect: "Allow", Action: ["s3:GetObject", "s3:GetObjectVersion"], Resource: OBJECTS_OF_CONVEX },
+    { Effect: "Allow", Action: ["s3:GetObject", "s3:GetObjectVersion"], Resource: CONVEX_OBJECT_ARNS },
     // MinIO offers no narrower resource for one ordered subscription to several buckets.
     { Effect: "Allow", Action: ["s3:ListenNotification"], Resource: ["arn:aws:s3:::*"] },
     { Effect: "Allow", Action: ["s3:PutObject"], Resource: [`arn:aws:s3:::${MARKER_BUCKET}/*`] },
@@ -161,7 +161,7 @@ export function lifecycle(retention: Duration) {
 }
 
 /** MinIO's entrypoint script. It refuses an empty volume, which indicates the wrong disk, except on the first boot. */
-const START = `#!/bin/sh
+const START_SCRIPT = `#!/bin/sh
 set -eu
 ${OBJECTSTORE_VOLUME_GUARD}
 exec ${OBJECT_SERVER} server /data

@@ -21,22 +21,22 @@ import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
  * Time between pre-pull runs, which limits how long a new image exists only on the nodes that run it. Each run leaves
  * one finished allocation per image and node, and a node keeps 50.
  */
-const INTERVAL = Duration.hours(1);
+const PREPULL_INTERVAL = Duration.hours(1);
 /**
  * Time between pre-pull runs in a lab. A run starts two dozen containers at once, which stalls the lab's single host,
  * and `lab up` pulls the images anyway.
  */
-const LAB_INTERVAL = Duration.days(1);
+const LAB_PREPULL_INTERVAL = Duration.days(1);
 
 /**
  * Image pull timeout. The largest image, with the ML libraries, is about 4 GB: 27 minutes at 20 Mbit/s. Docker keeps
  * completed layers, so a retry resumes from them.
  */
-const PULL_LIMIT = Duration.minutes(30);
+const PULL_TIMEOUT = Duration.minutes(30);
 
 export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
   const [first, ...others] = distinctImages(env, lock);
-  const interval = env.lab ? LAB_INTERVAL : INTERVAL;
+  const interval = env.lab ? LAB_PREPULL_INTERVAL : PREPULL_INTERVAL;
   return {
     id: JOBS.images,
     region: env.nomad.region,
@@ -44,7 +44,7 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
     namespace: env.nomad.namespace,
     priority: PRIORITY.images,
     rationale:
-      `every ${interval}: how long a new image may be on one node only; ${PULL_LIMIT} for a pull: ` +
+      `every ${interval}: how long a new image may be on one node only; ${PULL_TIMEOUT} for a pull: ` +
       `the largest image over a home line; the next run retries a failed pull, and no deploy waits for it`,
     group: {
       kind: "sysbatch",
@@ -55,13 +55,13 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
       ports: [],
       services: [],
       restart: RESTART_BEFORE_NEXT_RUN,
-      tasks: [pull(first), ...others.map(pull)],
+      tasks: [pullTask(first), ...others.map(pullTask)],
     },
   };
 }
 
 /** Returns each distinct image reference once, with the first role that uses it. */
-function distinctImages(env: Environment, lock: ImageLock): readonly [Pulled, ...Pulled[]] {
+function distinctImages(env: Environment, lock: ImageLock): readonly [ImageToPull, ...ImageToPull[]] {
   const all = imageRolesOf(env).map((role) => ({ role, image: imageReference(env.images[role], lock[role]) }));
   const [first, ...others] = all.filter(
     ({ image }, index) => all.findIndex((other) => other.image === image) === index,
@@ -69,16 +69,16 @@ function distinctImages(env: Environment, lock: ImageLock): readonly [Pulled, ..
   return [first, ...others];
 }
 
-interface Pulled {
+interface ImageToPull {
   readonly role: ImageRole;
   readonly image: string;
 }
 
-function pull({ role, image }: Pulled): TaskSpec {
+function pullTask({ role, image }: ImageToPull): TaskSpec {
   return {
     name: role.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`),
     image,
-    imagePullTimeout: PULL_LIMIT,
+    imagePullTimeout: PULL_TIMEOUT,
     // Override the entrypoint so that the image's program never starts. Every platform image has a shell.
     entrypoint: ["/bin/sh", "-c"],
     args: ["exit 0"],

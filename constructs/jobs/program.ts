@@ -1,5 +1,5 @@
 /** Returns the programs in runtime/ as the text of a job's templates. */
-import { SOURCES } from "../../environments/place";
+import { SOURCE_ROOT } from "../../environments/source-root";
 import { loadShellScript } from "../shell-script";
 import { BUNDLES, loadBundle, type BundleName } from "./runtime-bundle.cjs";
 
@@ -9,7 +9,7 @@ const bundleTexts = new Map<BundleName, string>();
 function readBundle(output: string): string {
   const name = (Object.keys(BUNDLES) as BundleName[]).find((name) => BUNDLES[name].output === output);
   if (!name) throw new Error(`runtime/${output} is not a bundle. Fix: add it to constructs/jobs/runtime-bundle.cjs`);
-  if (!bundleTexts.has(name)) bundleTexts.set(name, loadBundle(SOURCES, name).text);
+  if (!bundleTexts.has(name)) bundleTexts.set(name, loadBundle(SOURCE_ROOT, name).text);
   return bundleTexts.get(name)!;
 }
 

@@ -4,7 +4,7 @@
 const { createHash } = require("node:crypto");
 const { readFileSync } = require("node:fs");
 const { basename, dirname, join } = require("node:path");
-const { compiled } = require("../../environments/compile.cjs");
+const { compileSources } = require("../../environments/compile.cjs");
 
 /** Stands in for the version while the text is hashed. See runtime/version.ts. */
 const VERSION_PLACEHOLDER = "@@BUNDLE_VERSION@@";
@@ -21,7 +21,7 @@ function compileRuntimeSource(root, entry) {
   const contents = readFileSync(path, "utf8");
   if (entry.endsWith(".html")) return { text: minifyHtml(contents), inputs: [entry] };
   const isStyle = entry.endsWith(".css");
-  const { outputFiles, metafile } = compiled({
+  const { outputFiles, metafile } = compileSources({
     // Given a path, esbuild would wrap an entry point without exports as CommonJS, which is this package's type.
     stdin: { contents, resolveDir: dirname(path), sourcefile: basename(path), loader: isStyle ? "css" : "ts" },
     absWorkingDir: root,

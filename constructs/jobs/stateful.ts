@@ -10,11 +10,11 @@ import { PRIORITY, RESCHEDULE_WITHOUT_LIMIT, RESTART_FOR_EVER, STAYS_WHERE_IT_IS
  * Minimum healthy deadline of a stateful job. A database must replay its log first, and reverting would not help, so a
  * short deadline would only fail the deploy.
  */
-const LEAST_DEADLINE = Duration.minutes(5);
+const MIN_HEALTHY_DEADLINE = Duration.minutes(5);
 
 /** Returns how long a stateful or otherwise slow-starting job may take to become healthy. */
 export function statefulDeadline({ rollout }: Pick<Environment, "rollout">): Duration {
-  return LEAST_DEADLINE.isLongerThan(rollout.healthyDeadline) ? LEAST_DEADLINE : rollout.healthyDeadline;
+  return MIN_HEALTHY_DEADLINE.isLongerThan(rollout.healthyDeadline) ? MIN_HEALTHY_DEADLINE : rollout.healthyDeadline;
 }
 
 interface StatefulJob {

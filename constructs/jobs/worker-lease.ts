@@ -19,7 +19,7 @@ export const LEASE_PORT = port(9464);
 export const LEASE_PROGRAM_PATH = "local/worker-lease.mjs";
 export const LEASE_SETTINGS_PATH = "local/worker-lease.json";
 const TOKEN_PATH = "secrets/consul-token";
-const AUTHORITY_PATH = "local/consul-ca.pem";
+const CONSUL_CA_PATH = "local/consul-ca.pem";
 
 /** Returns the command line that runs `command` as a child of the lease program. */
 export function leasedCommand(command: readonly [string, ...string[]]): readonly [string, ...string[]] {
@@ -37,8 +37,8 @@ export function leaseSettings(env: Environment) {
     node: "{{ env `node.unique.name` }}",
     // The node's local Consul agent, which serves plain HTTP inside the tailnet.
     agents: [`http://{{ env \`meta.tailnet_address\` }}:${CLUSTER_PORTS.consulHttp}`],
-    servers: consulServers(env),
-    ...(authorityPem(env) === undefined ? {} : { caFile: `/${AUTHORITY_PATH}` }),
+    servers: fallbackServerUrls(env),
+    ...(consulCaPem(env) === undefined ? {} : { caFile: `/${CONSUL_CA_PATH}` }),
     tokenFile: `/${TOKEN_PATH}`,
     port: LEASE_PORT,
     childMetricsUrl: `http://127.0.0.1:${WORKER_METRICS_PORT}/metrics`,
@@ -61,14 +61,14 @@ export function leaseSettings(env: Environment) {
 
 /** Returns the templates that deliver the lease program, its settings, its Consul token and Consul's CA certificate. */
 export function leaseTemplates(env: Environment): TemplateSpec[] {
-  const authority = authorityPem(env);
+  const caPem = consulCaPem(env);
   return [
     { data: programText("worker-lease.mjs"), destination: LEASE_PROGRAM_PATH },
     { data: `${stableJson(leaseSettings(env), 2)}\n`, destination: LEASE_SETTINGS_PATH },
     // Write a readable copy of the token: Nomad's secrets/consul_token is owned by root with mode 0640, and the image
     // runs as user 1000. On the node, only root can access the directory.
     { data: "{{ env `CONSUL_HTTP_TOKEN` }}\n", destination: TOKEN_PATH, perms: "0644" },
-    ...(authority === undefined ? [] : [{ data: authority, destination: AUTHORITY_PATH }]),
+    ...(caPem === undefined ? [] : [{ data: caPem, destination: CONSUL_CA_PATH }]),
   ];
 }
 
@@ -76,11 +76,11 @@ export function leaseTemplates(env: Environment): TemplateSpec[] {
  * Returns the URLs of the Consul servers that the lease program falls back to. Returns none if the fallback is
  * disabled, or if they use HTTPS and there is no CA to verify them.
  */
-function consulServers(env: Environment): string[] {
+function fallbackServerUrls(env: Environment): string[] {
   const { consul, lease } = env;
   const api = new URL(consul.address);
   const https = api.protocol === "https:";
-  if (!lease.fallback.enabled || (https && authorityPem(env) === undefined)) return [];
+  if (!lease.fallback.enabled || (https && consulCaPem(env) === undefined)) return [];
   // If consul.address is not one of the servers, its port may be a forwarded one, so use Consul's standard port.
   const number =
     consul.servers.includes(api.hostname) && api.port
@@ -92,7 +92,7 @@ function consulServers(env: Environment): string[] {
 }
 
 /** Returns the PEM of the Consul servers' CA, or undefined if none is configured or a lab has not generated it yet. */
-function authorityPem({ lease: { fallback } }: Environment): string | undefined {
+function consulCaPem({ lease: { fallback } }: Environment): string | undefined {
   if (!fallback.enabled || !fallback.authority) return undefined;
   if ("pem" in fallback.authority) return fallback.authority.pem;
   return existsSync(fallback.authority.file) ? readText(fallback.authority.file) : undefined;

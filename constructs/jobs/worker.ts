@@ -16,12 +16,12 @@ import { LEASE_PORT, leasedCommand, leaseTemplates } from "./worker-lease";
  * Delay before the worker is restarted. It can be short, because the lease prevents a second worker and waiting for the
  * lease is free. It is not 0, which would retry a broken program in a tight loop.
  */
-const AGAIN = Duration.seconds(1);
+const RESTART_DELAY = Duration.seconds(1);
 /**
  * Failures per minute after which the node or the version is presumed faulty. The worker is then rescheduled, and a
  * deployment reverts within seconds instead of at its deadline.
  */
-const FAILURES_A_MINUTE = 5;
+const MAX_FAILURES_PER_MINUTE = 5;
 
 /**
  * Builds the worker job. Nomad ensures that at least one worker is running, by replacing it quickly and without limit.
@@ -40,7 +40,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
     // because Nomad replaces a preempted worker without waiting for it to stop.
     priority: PRIORITY.worker,
     rationale:
-      `restarted after ${AGAIN}, and rescheduled without limit after ${FAILURES_A_MINUTE} failures in a minute: ` +
+      `restarted after ${RESTART_DELAY}, and rescheduled without limit after ${MAX_FAILURES_PER_MINUTE} failures in a minute: ` +
       `the lease keeps it a singleton, and a minute without ingestion is a gap; kill timeout ${killTimeout}: ` +
       `the worker's ${env.lease.stopGrace}, the kill and releasing the lease; shutdown delay 1 s: nobody calls it; ` +
       `no stop_on_client_after, no lost_after: both measured worse`,
@@ -59,7 +59,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
           restartAfter: HANGS_AFTER,
         },
       ],
-      restart: { attempts: FAILURES_A_MINUTE, interval: Duration.minutes(1), delay: AGAIN, mode: "fail" },
+      restart: { attempts: MAX_FAILURES_PER_MINUTE, interval: Duration.minutes(1), delay: RESTART_DELAY, mode: "fail" },
       // Use a constant delay, because backing off gains nothing. Five seconds is Nomad's minimum.
       reschedule: { delay: Duration.seconds(5), delayFunction: "constant" },
       // Replace the worker as soon as its node is lost; the replacement waits on standby until the lease is free. Keep

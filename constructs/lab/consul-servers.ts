@@ -46,11 +46,11 @@ export class ConsulServers extends Construct {
         image: network.lab.images.consul,
         entrypoint: ["/bin/consul"],
         command: ["agent", "-config-file=/consul/config/server.json"],
-        env: { CONSUL_CACERT: CA, CONSUL_HTTP_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.consulHttps}` },
+        env: { CONSUL_CACERT: CA_PATH, CONSUL_HTTP_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.consulHttps}` },
         files: [
-          { path: CA, content: authority.caPem },
-          { path: CERT, content: cert },
-          { path: KEY, content: key, mode: "0600" },
+          { path: CA_PATH, content: authority.caPem },
+          { path: CERT_PATH, content: cert },
+          { path: KEY_PATH, content: key, mode: "0600" },
           {
             path: "/consul/config/server.json",
             content: serverConfig(environment, name, address, {
@@ -62,15 +62,15 @@ export class ConsulServers extends Construct {
         ],
         volumes: { "/consul/data": "data" },
         dns,
-        healthy: `curl --silent --cacert ${CA} https://127.0.0.1:${CLUSTER_PORTS.consulHttps}/v1/status/leader | grep -q '^"..*"$'`,
+        healthy: `curl --silent --cacert ${CA_PATH} https://127.0.0.1:${CLUSTER_PORTS.consulHttps}/v1/status/leader | grep -q '^"..*"$'`,
       });
     });
   }
 }
 
-const CA = "/consul/tls/ca.pem";
-const CERT = "/consul/tls/server.pem";
-const KEY = "/consul/tls/server-key.pem";
+const CA_PATH = "/consul/tls/ca.pem";
+const CERT_PATH = "/consul/tls/server.pem";
+const KEY_PATH = "/consul/tls/server-key.pem";
 
 function serverConfig(
   { consul }: Environment,
@@ -101,7 +101,13 @@ function serverConfig(
     ports: { http: -1, https: CLUSTER_PORTS.consulHttps, grpc: -1, grpc_tls: -1 },
     encrypt: secrets.gossipKey,
     tls: {
-      defaults: { ca_file: CA, cert_file: CERT, key_file: KEY, verify_incoming: false, verify_outgoing: true },
+      defaults: {
+        ca_file: CA_PATH,
+        cert_file: CERT_PATH,
+        key_file: KEY_PATH,
+        verify_incoming: false,
+        verify_outgoing: true,
+      },
       internal_rpc: { verify_server_hostname: true },
     },
     acl: {

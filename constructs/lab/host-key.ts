@@ -11,7 +11,7 @@ export interface HostKeyProps {
   readonly containerId: string;
 }
 
-const INSTALL = "cat >/etc/ssh/ssh_host_ecdsa_key; systemctl restart ssh";
+const INSTALL_HOST_KEY_SCRIPT = "cat >/etc/ssh/ssh_host_ecdsa_key; systemctl restart ssh";
 
 export class HostKey extends Construct {
   readonly publicKey: string;
@@ -28,7 +28,7 @@ export class HostKey extends Construct {
     this.publicKey = Fn.trimspace(key.publicKeyOpenssh);
     new TerraformData(this, "install", {
       triggersReplace: { containerId, key: this.publicKey },
-      provisioners: [inside(name, INSTALL, { KEY: key.privateKeyOpenssh })],
+      provisioners: [inside(name, INSTALL_HOST_KEY_SCRIPT, { KEY: key.privateKeyOpenssh })],
     });
   }
 }

@@ -17,12 +17,12 @@ const LOOPBACK = "127.0.0.1";
  * How long a deploy waits for a machine's health check to pass. On an idle host, three Consul servers elect a leader in
  * a few seconds.
  */
-const HEALTHY_WITHIN = Duration.minutes(2);
+const HEALTHY_TIMEOUT = Duration.minutes(2);
 /**
  * Interval between health checks. Each check starts a process, and seven per second would use a full core of a slow
  * host.
  */
-const CHECKED_EVERY = Duration.seconds(10);
+const HEALTH_CHECK_INTERVAL = Duration.seconds(10);
 
 /**
  * Container attributes for `ignore_changes`. The engine keeps a container's health check, but the provider would report
@@ -102,15 +102,18 @@ export class LabMachine extends Construct {
       volumeName: new Volume(this, `volume-${volume}`, { name: `${containerName(name)}-${volume}` }).name,
     }));
     const env = Object.entries(props.env ?? {}).map(([key, value]) => `${key}=${value}`);
-    const beside = props.tailnet && !props.shares && !props.joinsItself ? this.member(props, props.tailnet) : undefined;
+    const sidecar =
+      props.tailnet && !props.shares && !props.joinsItself
+        ? this.createTailnetSidecar(props, props.tailnet)
+        : undefined;
     this.container = new Container(this, "container", {
       name: containerName(name),
       image: props.image,
-      ...programOf(props, beside !== undefined),
+      ...entrypointAndCommand(props, sidecar !== undefined),
       ...(env.length ? { env } : {}),
-      ...(props.shares || beside
-        ? { networkMode: `container:${(props.shares?.container ?? beside)!.id}` }
-        : this.place(props)),
+      ...(props.shares || sidecar
+        ? { networkMode: `container:${(props.shares?.container ?? sidecar)!.id}` }
+        : this.networkSettings(props)),
       upload: (props.files ?? []).map(({ path, content, mode }) => ({
         file: path,
         content,
@@ -123,13 +126,13 @@ export class LabMachine extends Construct {
         ? {
             healthcheck: {
               test: ["CMD-SHELL", props.healthy],
-              interval: CHECKED_EVERY.toString(),
+              interval: HEALTH_CHECK_INTERVAL.toString(),
               timeout: "3s",
               retries: 3,
               startPeriod: "1m0s",
             },
             wait: true,
-            waitTimeout: HEALTHY_WITHIN.seconds,
+            waitTimeout: HEALTHY_TIMEOUT.seconds,
           }
         : {}),
       lifecycle: { ignoreChanges: [...KEPT_BY_ENGINE] },
@@ -139,7 +142,7 @@ export class LabMachine extends Construct {
   }
 
   /** Returns the container settings for the machine's hostname, DNS, network address and published ports. */
-  private place(props: LabMachineProps): Partial<ContainerConfig> {
+  private networkSettings(props: LabMachineProps): Partial<ContainerConfig> {
     const { lab, name, address, dns, aliases, network } = props;
     return {
       hostname: name,
@@ -150,7 +153,7 @@ export class LabMachine extends Construct {
   }
 
   /** Creates a sidecar container that joins the tailnet. The machine shares its network namespace. */
-  private member(props: LabMachineProps, { memberImage, membership }: LabTailnet): Container {
+  private createTailnetSidecar(props: LabMachineProps, { memberImage, membership }: LabTailnet): Container {
     const { name } = props;
     const key = `${membership.keys.containerPath}/${name}`;
     const env = {
@@ -166,7 +169,7 @@ export class LabMachine extends Construct {
       TS_DEBUG_FIREWALL_MODE: "auto",
     };
     return new Container(this, "member", {
-      ...this.place(props),
+      ...this.networkSettings(props),
       name: `${containerName(name)}-tailnet`,
       image: memberImage,
       // Wait for the auth key, which the control server may still be creating.
@@ -200,7 +203,10 @@ export function publishedPorts({
  * Returns the container's entrypoint and command. Programs bind literal addresses, so with `waits` the entrypoint first
  * waits for the machine's tailnet address.
  */
-function programOf({ entrypoint, command, address }: LabMachineProps, waits: boolean): Partial<ContainerConfig> {
+function entrypointAndCommand(
+  { entrypoint, command, address }: LabMachineProps,
+  waits: boolean,
+): Partial<ContainerConfig> {
   if (!waits || !entrypoint) return { ...(entrypoint ? { entrypoint } : {}), ...(command ? { command } : {}) };
   const wait = `until grep -qwF ${address} /proc/net/fib_trie; do sleep 0.2; done; exec "$0" "$@"`;
   return { entrypoint: ["/bin/sh", "-c", wait, ...entrypoint], ...(command ? { command } : {}) };

@@ -14,7 +14,7 @@ export const CLIENT = "client-1";
 export const RELEASES = "releases";
 
 /** A tailnet user who is in none of the platform's groups. */
-const GUEST = "guest@lab.internal";
+const GUEST_LOGIN = "guest@lab.internal";
 
 export interface LabMember {
   readonly name: string;
@@ -56,6 +56,6 @@ export function labMembers(environment: TailnetEnvironment, lab: Lab): readonly 
     { name: "device", address: lab.device.tailnetAddress, owner: user },
     { name: "operator", address: lab.tailnet!.operator, owner: operator },
     { name: "exit", address: lab.tailnet!.exit, owner: EXIT },
-    { name: "guest", address: lab.tailnet!.guest, owner: GUEST },
+    { name: "guest", address: lab.tailnet!.guest, owner: GUEST_LOGIN },
   ];
 }

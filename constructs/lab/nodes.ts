@@ -33,7 +33,7 @@ export interface LabNodesProps extends LabNetworkProps {
  * on the host. The node's cgroups are nested in the container's, so pausing or stopping the container affects
  * everything that runs on it.
  */
-const NODE: Partial<ContainerConfig> = {
+const NODE_CONTAINER_CONFIG: Partial<ContainerConfig> = {
   capabilities: {
     add: [
       "CAP_SYS_ADMIN",
@@ -54,12 +54,14 @@ const NODE: Partial<ContainerConfig> = {
 };
 
 /** systemd arguments that mask Docker, for machines that run no containers, such as the witness. */
-const NO_ENGINE = ["docker.service", "docker.socket", "containerd.service"].map((unit) => `systemd.mask=${unit}`);
+const MASK_DOCKER_ARGS = ["docker.service", "docker.socket", "containerd.service"].map(
+  (unit) => `systemd.mask=${unit}`,
+);
 
 /** Health check that passes once all of the machine's systemd units have started. */
-const BOOTED = "systemctl is-system-running";
+const BOOTED_CHECK = "systemctl is-system-running";
 /** Health check that requires only SSH, because the witness has not joined the tailnet yet when it boots. */
-const WITNESS_BOOTED = "systemctl is-active ssh";
+const SSH_ACTIVE_CHECK = "systemctl is-active ssh";
 
 /** Adds a machine with systemd and tailscaled, and without a container engine. */
 export type SystemMachine = (
@@ -110,9 +112,9 @@ export class LabNodes extends Construct {
     ];
     const node = {
       // Existing agents keep restarting until the tailnet has assigned their address, so only SSH is checked.
-      healthy: agents ? WITNESS_BOOTED : BOOTED,
+      healthy: agents ? SSH_ACTIVE_CHECK : BOOTED_CHECK,
       joinsItself: true,
-      container: { ...NODE, ...(membership ? { devices: [TUN], volumes: [membership.keys] } : {}) },
+      container: { ...NODE_CONTAINER_CONFIG, ...(membership ? { devices: [TUN], volumes: [membership.keys] } : {}) },
     };
     for (const { name, tailnetAddress, volumesRoot } of nodes) {
       this.machines[name] = new LabMachine(this, name, {
@@ -135,11 +137,11 @@ export class LabNodes extends Construct {
       name: witness.name,
       address: witness.tailnetAddress!,
       image,
-      command: NO_ENGINE,
+      command: MASK_DOCKER_ARGS,
       files: files(witness.name, witness.tailnetAddress!),
       volumes: { [nomad.dataDir]: "nomad", [consul.dataDir]: "consul" },
       ...node,
-      healthy: WITNESS_BOOTED,
+      healthy: SSH_ACTIVE_CHECK,
     });
     this.addMachine = (name, address, { files: own = [], published } = {}) =>
       new LabMachine(this, name, {
@@ -149,7 +151,7 @@ export class LabNodes extends Construct {
         address,
         image,
         published,
-        command: [...NO_ENGINE, "systemd.mask=ssh.service"],
+        command: [...MASK_DOCKER_ARGS, "systemd.mask=ssh.service"],
         files: [...system(name, address, published), ...own],
         healthy: "systemctl is-active tailscaled",
       });

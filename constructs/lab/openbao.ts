@@ -20,9 +20,9 @@ export interface OpenBaoProps extends LabNetworkProps {
   readonly dns: string[];
 }
 
-const CA = "/openbao/tls/ca.pem";
-const CERT = "/openbao/tls/server.pem";
-const KEY = "/openbao/tls/server-key.pem";
+const CA_PATH = "/openbao/tls/ca.pem";
+const CERT_PATH = "/openbao/tls/server.pem";
+const KEY_PATH = "/openbao/tls/server-key.pem";
 
 export class OpenBao extends Construct {
   /** Root token. Sensitive. */
@@ -42,11 +42,11 @@ export class OpenBao extends Construct {
       image: network.lab.images.openbao,
       entrypoint: ["/usr/bin/bao"],
       command: ["server", "-config=/openbao/config/server.hcl"],
-      env: { BAO_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.vault}`, BAO_CACERT: CA },
+      env: { BAO_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.vault}`, BAO_CACERT: CA_PATH },
       files: [
-        { path: CA, content: authority.caPem },
-        { path: CERT, content: cert },
-        { path: KEY, content: key, mode: "0600" },
+        { path: CA_PATH, content: authority.caPem },
+        { path: CERT_PATH, content: cert },
+        { path: KEY_PATH, content: key, mode: "0600" },
         {
           path: "/openbao/config/server.hcl",
           content: serverConfig(address, { sealKey, rootToken: this.rootToken }),
@@ -69,8 +69,8 @@ storage "raft" {
 }
 listener "tcp" {
   address       = "0.0.0.0:${CLUSTER_PORTS.vault}"
-  tls_cert_file = "${CERT}"
-  tls_key_file  = "${KEY}"
+  tls_cert_file = "${CERT_PATH}"
+  tls_key_file  = "${KEY_PATH}"
 }
 api_addr     = "https://${address}:${CLUSTER_PORTS.vault}"
 cluster_addr = "https://${address}:8201"

@@ -20,7 +20,7 @@ export function registryMachine(scope: Construct, network: LabNetworkProps, { im
  * Lifts Docker's default restrictions to match a plain Linux host: the lease program, as an unprivileged user, creates
  * a PID namespace for the worker.
  */
-const HOST = { securityOpts: ["seccomp=unconfined", "apparmor=unconfined"] };
+const UNCONFINED_CONTAINER = { securityOpts: ["seccomp=unconfined", "apparmor=unconfined"] };
 
 /** Creates the legacy host: test doubles of the app's manually started processes, and an SSH server. */
 export function legacyMachine(
@@ -54,6 +54,6 @@ export function legacyMachine(
       LEGACY_ENV_BINGX_WS_URL: `ws://${exchange.tailnetAddress}:${exchange.port}/ws`,
     },
     files: made.login.filesOf("legacy", `/home/${legacy.host.ssh.user}`),
-    container: HOST,
+    container: UNCONFINED_CONTAINER,
   });
 }

@@ -13,15 +13,15 @@ import { EXIT, labMembers, OUTSIDE } from "./members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "./names";
 import type { SystemMachine } from "./nodes";
 
-const CONTROL = "control";
-const CA = "/etc/tailnet/ca.pem";
-const KEYS = "/keys";
-const FORWARDING = "/etc/haproxy-forwarding.cfg";
+const CONTROL_SERVER_NAME = "control";
+const CA_PATH = "/etc/tailnet/ca.pem";
+const AUTH_KEYS_DIRECTORY = "/keys";
+const FORWARDING_CONFIG_PATH = "/etc/haproxy-forwarding.cfg";
 /**
  * Range from which headscale assigns addresses, sequentially from its start. The sequence never reaches the addresses
  * that the environment names.
  */
-const PREFIX = "100.126.0.0/15";
+const HEADSCALE_ADDRESS_RANGE = "100.126.0.0/15";
 
 /** Port of one of the operator's own services, which the platform does not use. */
 export const UNRELATED_PORT = 8096;
@@ -51,19 +51,19 @@ export class LabTailnet extends Construct {
     const { lab } = network;
     const { control, member } = lab.tailnet!;
     this.memberImage = member;
-    const keys = new Volume(this, "keys", { name: `${containerName(CONTROL)}-keys` }).name;
+    const keys = new Volume(this, "keys", { name: `${containerName(CONTROL_SERVER_NAME)}-keys` }).name;
     const address = containerAddress(lab, CONTROL_ADDRESS);
-    const { cert, key } = authority.issue(CONTROL, { address, dnsNames: [] });
+    const { cert, key } = authority.issue(CONTROL_SERVER_NAME, { address, dnsNames: [] });
     const server = `https://${address}`;
 
-    new LabMachine(this, CONTROL, {
+    new LabMachine(this, CONTROL_SERVER_NAME, {
       ...network,
-      name: CONTROL,
+      name: CONTROL_SERVER_NAME,
       address: CONTROL_ADDRESS,
       image: control,
       published: [],
       files: [
-        { path: "/etc/headscale/config.yaml", content: JSON.stringify(configuration(environment, server, address)) },
+        { path: "/etc/headscale/config.yaml", content: JSON.stringify(headscaleConfig(environment, server, address)) },
         { path: "/etc/headscale/policy.json", content: JSON.stringify(existingPolicy(environment)) },
         {
           path: "/etc/headscale/members",
@@ -78,25 +78,25 @@ export class LabTailnet extends Construct {
         { path: "/etc/headscale/server-key.pem", content: key, mode: "0600" },
       ],
       volumes: { "/var/lib/headscale": "data" },
-      container: { volumes: [{ volumeName: keys, containerPath: KEYS }] },
+      container: { volumes: [{ volumeName: keys, containerPath: AUTH_KEYS_DIRECTORY }] },
     });
 
     this.membership = {
       env: {
         CONTROL_SERVER: server,
-        SSL_CERT_FILE: CA,
+        SSL_CERT_FILE: CA_PATH,
         // Send no logs to Tailscale, and request no port mappings from routers.
         TS_NO_LOGS_NO_SUPPORT: "true",
         TS_DISABLE_PORTMAPPER: "1",
       },
-      files: [{ path: CA, content: authority.caPem }],
-      keys: { volumeName: keys, containerPath: KEYS, readOnly: true },
+      files: [{ path: CA_PATH, content: authority.caPem }],
+      keys: { volumeName: keys, containerPath: AUTH_KEYS_DIRECTORY, readOnly: true },
     };
   }
 }
 
 /** Returns a headscale configuration that works without internet access. It is written as JSON, which is valid YAML. */
-function configuration({ consul, nodes }: TailnetEnvironment, server: string, address: string): object {
+function headscaleConfig({ consul, nodes }: TailnetEnvironment, server: string, address: string): object {
   const data = (name: string): string => `/var/lib/headscale/${name}`;
   return {
     server_url: server,
@@ -106,7 +106,7 @@ function configuration({ consul, nodes }: TailnetEnvironment, server: string, ad
     tls_cert_path: "/etc/headscale/server.pem",
     tls_key_path: "/etc/headscale/server-key.pem",
     noise: { private_key_path: data("noise.key") },
-    prefixes: { v4: PREFIX, allocation: "sequential" },
+    prefixes: { v4: HEADSCALE_ADDRESS_RANGE, allocation: "sequential" },
     database: { type: "sqlite", sqlite: { path: data("db.sqlite"), write_ahead_log: true } },
     policy: { mode: "database" },
     derp: {
@@ -207,14 +207,14 @@ export function operatorMachine(
 ): void {
   const { lab } = network;
   const members = labMembers(environment, lab);
-  const ways = lab.published.flatMap(({ machine, port, on }) =>
+  const forwards = lab.published.flatMap(({ machine, port, on }) =>
     members.filter(({ name }) => name === machine).map(({ address }) => ({ to: `${address}:${port}`, on })),
   );
   // The control server is not a tailnet member. HAProxy connects to it over TLS, because the Tailscale provider does
   // not trust the lab's CA.
-  const control = lab.published.filter(({ machine }) => machine === CONTROL);
-  const api = `${containerAddress(lab, CONTROL_ADDRESS)}:443 ssl verify required ca-file ${CA}`;
-  const all = [...ways, ...control.map(({ on }) => ({ to: api, on }))];
+  const control = lab.published.filter(({ machine }) => machine === CONTROL_SERVER_NAME);
+  const api = `${containerAddress(lab, CONTROL_ADDRESS)}:443 ssl verify required ca-file ${CA_PATH}`;
+  const all = [...forwards, ...control.map(({ on }) => ({ to: api, on }))];
   const address = lab.tailnet!.operator;
   const published = all.map(({ on }) => ({ port: on, on }));
   const operator =
@@ -234,11 +234,11 @@ export function operatorMachine(
     address: lab.tailnet!.operator,
     shares: operator,
     image: lab.sources.haproxy,
-    entrypoint: ["haproxy", "-W", "-db", "-f", FORWARDING],
+    entrypoint: ["haproxy", "-W", "-db", "-f", FORWARDING_CONFIG_PATH],
     files: [
       ...network.tailnet!.membership.files,
       {
-        path: FORWARDING,
+        path: FORWARDING_CONFIG_PATH,
         content: `defaults
   mode tcp
   timeout connect 5s

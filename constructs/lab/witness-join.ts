@@ -13,7 +13,7 @@ import { TerraformData } from "../state/terraform-data";
 import { containerName } from "./names";
 
 /** File in which the witness expects its auth key (lab/tailnet-node). */
-const KEY = "/var/lib/tailscale/key";
+const AUTH_KEY_PATH = "/var/lib/tailscale/key";
 
 export interface WitnessJoinProps {
   readonly environment: Environment;
@@ -33,8 +33,8 @@ export class WitnessJoin extends Construct {
       triggersReplace: { machine: machineId },
       // Terraform suppresses the output of a command that receives a secret, so the wait is a separate command.
       provisioners: [
-        inside(name, GIVE, { KEY: tailnet.witnessAuthKey }),
-        inside(name, `address=${tailnetAddress}\n${WAIT}`),
+        inside(name, WRITE_AUTH_KEY_SCRIPT, { KEY: tailnet.witnessAuthKey }),
+        inside(name, `address=${tailnetAddress}\n${WAIT_FOR_JOIN_SCRIPT}`),
       ],
       // The control server restarts to assign the witness's address, so no other request to it may be in flight.
       dependsOn: tailnet.nodes,
@@ -71,9 +71,9 @@ export function inside(
   };
 }
 
-const GIVE = `umask 077; cat >${KEY}.new; mv ${KEY}.new ${KEY}`;
+const WRITE_AUTH_KEY_SCRIPT = `umask 077; cat >${AUTH_KEY_PATH}.new; mv ${AUTH_KEY_PATH}.new ${AUTH_KEY_PATH}`;
 
-const WAIT = `for try in $(seq 300); do
+const WAIT_FOR_JOIN_SCRIPT = `for try in $(seq 300); do
   ! grep -qwF "$address" /proc/net/fib_trie || exit 0
   sleep 0.2
 done

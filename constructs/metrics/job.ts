@@ -25,11 +25,11 @@ import { prometheusConfig } from "./prometheus";
 import { ruleFile } from "./rules";
 import { screen } from "./screen";
 
-const PROMETHEUS = port(9090);
-const EXPORTER = port(9187);
-const DISK = Size.gibibytes(3);
+const PROMETHEUS_PORT = port(9090);
+const EXPORTER_PORT = port(9187);
+const DISK_SIZE = Size.gibibytes(3);
 /** Prometheus' retention size. It is below the disk size, to leave room for samples that are not yet in a block. */
-const KEPT_BYTES = "2500MB";
+const RETENTION_SIZE = "2500MB";
 
 export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
   return {
@@ -47,8 +47,8 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       // Use an affinity instead of a constraint, because the data node may be the only node left.
       avoidsNode: env.dataPlane.node,
       ports: [
-        { label: "screen", to: PROMETHEUS, static: env.metrics?.port ?? PROMETHEUS },
-        { label: "postgres", to: EXPORTER },
+        { label: "screen", to: PROMETHEUS_PORT, static: env.metrics?.port ?? PROMETHEUS_PORT },
+        { label: "postgres", to: EXPORTER_PORT },
       ],
       services: [
         {
@@ -63,7 +63,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
           check: Probe.fromHttpGet("/", { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
         },
       ],
-      keptDisk: DISK,
+      keptDisk: DISK_SIZE,
       restart: RESTART_FOR_EVER,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       disconnect: STAYS_WHERE_IT_IS,
@@ -71,25 +71,25 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
       // Nomad warns about a shutdown delay of 0.
       shutdownDelay: Duration.seconds(1),
-      tasks: [prometheus(env, lock), exporter(env, lock)],
+      tasks: [prometheusTask(env, lock), exporterTask(env, lock)],
     },
   };
 }
 
-const COMMON = {
+const SHARED_TASK_SETTINGS = {
   killSignal: "SIGTERM",
   killTimeout: Duration.seconds(20),
   dnsServer: NODE_TAILNET_ADDRESS,
 } as const;
 
-function prometheus(env: Environment, lock: ImageLock): TaskSpec {
+function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
   const files = {
     "rules.json": stableJson(ruleFile(env), 2),
     "screen/screen.json": stableJson(screen(env)),
     ...Object.fromEntries(Object.entries(dashboardFiles()).map(([name, text]) => [`screen/${name}`, text.trim()])),
   };
   return {
-    ...COMMON,
+    ...SHARED_TASK_SETTINGS,
     name: "prometheus",
     // Only root can read the Consul token file that Nomad writes.
     user: "root",
@@ -99,7 +99,7 @@ function prometheus(env: Environment, lock: ImageLock): TaskSpec {
       "--config.file=/local/prometheus.json",
       "--storage.tsdb.path=/alloc/data/prometheus",
       `--storage.tsdb.retention.time=${env.metrics?.keep ?? Duration.days(30)}`,
-      `--storage.tsdb.retention.size=${KEPT_BYTES}`,
+      `--storage.tsdb.retention.size=${RETENTION_SIZE}`,
       "--web.user-assets=/local/screen",
     ],
     ports: ["screen"],
@@ -110,7 +110,7 @@ function prometheus(env: Environment, lock: ImageLock): TaskSpec {
 `,
         destination: "local/prometheus.json",
       },
-      ...Object.entries(files).map(([name, text]) => asItIs(name, text)),
+      ...Object.entries(files).map(([name, text]) => literalTemplate(name, text)),
     ],
     readsConsul: true,
     // Prometheus and the exporter are limited to 256 MiB in total. Measured: 91 MiB and 15 MiB.
@@ -118,9 +118,9 @@ function prometheus(env: Environment, lock: ImageLock): TaskSpec {
   };
 }
 
-function exporter(env: Environment, lock: ImageLock): TaskSpec {
+function exporterTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
-    ...COMMON,
+    ...SHARED_TASK_SETTINGS,
     name: "postgres",
     image: imageReference(env.images.postgresExporter, lock.postgresExporter),
     entrypoint: ["/bin/postgres_exporter"],
@@ -131,7 +131,7 @@ function exporter(env: Environment, lock: ImageLock): TaskSpec {
     args: ["--disable-default-metrics", "--no-collector.wal", "--extend.query-path=/local/queries.json"],
     ports: ["postgres"],
     templates: [
-      asItIs("queries.json", stableJson(exporterQueries(env), 2)),
+      literalTemplate("queries.json", stableJson(exporterQueries(env), 2)),
       // Disable TLS, which the exporter requires by default. The platform's Postgres has none, because the tailnet
       // encrypts.
       appDatabaseTemplate(env, JOBS.metrics, "DATA_SOURCE_NAME", "?sslmode=disable&default_transaction_read_only=on"),
@@ -145,6 +145,6 @@ function exporter(env: Environment, lock: ImageLock): TaskSpec {
  * Returns a template that renders `text` verbatim. It escapes `{{`, so that Nomad does not evaluate Prometheus' own
  * templates.
  */
-function asItIs(name: string, text: string): TemplateSpec {
+function literalTemplate(name: string, text: string): TemplateSpec {
   return { data: `${text.replaceAll("{{", '{{ "{{" }}')}\n`, destination: `local/${name}` };
 }

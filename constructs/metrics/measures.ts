@@ -22,23 +22,23 @@ export interface Question {
 }
 
 /** Postgres interval units for the suffixes of candle intervals, shortest first. */
-const UNITS = { m: "minutes", h: "hours", d: "days", w: "weeks", M: "months" } as const;
-type Unit = keyof typeof UNITS;
-const ORDER = Object.keys(UNITS);
+const INTERVAL_UNITS = { m: "minutes", h: "hours", d: "days", w: "weeks", M: "months" } as const;
+type IntervalUnit = keyof typeof INTERVAL_UNITS;
+const UNIT_ORDER = Object.keys(INTERVAL_UNITS);
 
-function shortest(intervals: readonly string[]): { readonly interval: string; readonly length: string } {
+function shortestInterval(intervals: readonly string[]): { readonly interval: string; readonly length: string } {
   const parts = intervals.map((interval) => ({
     interval,
     count: Number.parseInt(interval, 10),
-    unit: interval.at(-1) as Unit,
+    unit: interval.at(-1) as IntervalUnit,
   }));
   const [{ interval, count, unit }] = parts.sort(
-    (a, b) => ORDER.indexOf(a.unit) - ORDER.indexOf(b.unit) || a.count - b.count,
+    (a, b) => UNIT_ORDER.indexOf(a.unit) - UNIT_ORDER.indexOf(b.unit) || a.count - b.count,
   );
-  return { interval, length: `${count} ${UNITS[unit]}` };
+  return { interval, length: `${count} ${INTERVAL_UNITS[unit]}` };
 }
 
-const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
 /**
  * Returns the exporter's queries for database, feed and order metrics, which the app does not expose itself. Each query
@@ -46,13 +46,13 @@ const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
  */
 export function questions({ markets, coverage, tuning }: Environment): Question[] {
   const pairs = (markets.bingxOverride ?? allPairs(markets)).filter((pair) => !mayBeEmpty(pair));
-  const candles = shortest(coverage.intervals);
+  const candles = shortestInterval(coverage.intervals);
   const newest = FEED_NAMES.map((feed) => {
     const { table, time } = FEED_RECORDS[feed];
     // A candle's age is measured from the end of its interval.
-    const only = feed === "candles" ? ` AND interval = ${literal(candles.interval)}` : "";
-    const more = feed === "candles" ? ` + interval ${literal(candles.length)}` : "";
-    return `SELECT ${literal(feed)} AS feed, pair, (SELECT max(${time})${more} FROM ${table} t WHERE t.pair = p.pair${only}) AS newest FROM pairs p`;
+    const only = feed === "candles" ? ` AND interval = ${sqlLiteral(candles.interval)}` : "";
+    const more = feed === "candles" ? ` + interval ${sqlLiteral(candles.length)}` : "";
+    return `SELECT ${sqlLiteral(feed)} AS feed, pair, (SELECT max(${time})${more} FROM ${table} t WHERE t.pair = p.pair${only}) AS newest FROM pairs p`;
   });
   return [
     {
@@ -67,7 +67,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
           {
             name: "gvfx_feed",
             sql:
-              `WITH pairs AS (SELECT unnest(ARRAY[${pairs.map(literal).join(", ")}]) AS pair) SELECT feed, pair, greatest(0, ` +
+              `WITH pairs AS (SELECT unnest(ARRAY[${pairs.map(sqlLiteral).join(", ")}]) AS pair) SELECT feed, pair, greatest(0, ` +
               `extract(epoch FROM now() - newest)) AS age_seconds FROM (${newest.join(" UNION ALL ")}) rows WHERE newest IS NOT NULL`,
             labels: ["feed", "pair"],
             numbers: ["age_seconds"],

@@ -8,9 +8,9 @@ import type { Environment } from "../../environments/schema";
  * Scrape, evaluation and DNS refresh interval. Incidents last minutes, and the guardian checks urgent conditions every
  * few seconds.
  */
-const EVERY = "15s";
+const SCRAPE_INTERVAL = "15s";
 /** Path to which Nomad writes the task's Consul token. */
-const TOKEN = "/secrets/consul_token";
+const CONSUL_TOKEN_PATH = "/secrets/consul_token";
 
 /**
  * Returns Prometheus' configuration.
@@ -19,11 +19,11 @@ const TOKEN = "/secrets/consul_token";
 export function prometheusConfig(env: Environment, agent: string): object {
   const { domain } = env.consul;
   const nodes = [...env.nodes, env.witness].map(({ name }) => name);
-  const found = (service: string) => [
-    { names: [`${service}.service.${domain}`], type: "SRV", refresh_interval: EVERY },
+  const dnsDiscovery = (service: string) => [
+    { names: [`${service}.service.${domain}`], type: "SRV", refresh_interval: SCRAPE_INTERVAL },
   ];
   // Map each target to its node name. Consul's SRV records encode the service's IP address in hexadecimal.
-  const ofNode = env.nodes.map(({ name, tailnetAddress }) => ({
+  const nodeRelabelConfigs = env.nodes.map(({ name, tailnetAddress }) => ({
     source_labels: ["__address__"],
     regex: `${tailnetAddress
       .split(".")
@@ -32,19 +32,19 @@ export function prometheusConfig(env: Environment, agent: string): object {
     target_label: "node",
     replacement: name,
   }));
-  const asPrometheus = { params: { format: ["prometheus"] } };
+  const prometheusFormat = { params: { format: ["prometheus"] } };
   return {
-    global: { scrape_interval: EVERY, evaluation_interval: EVERY },
+    global: { scrape_interval: SCRAPE_INTERVAL, evaluation_interval: SCRAPE_INTERVAL },
     rule_files: ["/local/rules.json"],
-    alerting: { alertmanagers: [{ api_version: "v2", dns_sd_configs: found(serviceName("guardian")) }] },
+    alerting: { alertmanagers: [{ api_version: "v2", dns_sd_configs: dnsDiscovery(serviceName("guardian")) }] },
     scrape_configs: [
       ...MEASURED.map(({ name, service, path }) => ({
         job_name: name,
         metrics_path: path,
         // Omit HAProxy's metrics per server slot, which would make the output six times as large.
         ...(name === "gateway" ? { params: { scope: ["frontend", "backend"] } } : {}),
-        dns_sd_configs: found(service),
-        relabel_configs: ofNode,
+        dns_sd_configs: dnsDiscovery(service),
+        relabel_configs: nodeRelabelConfigs,
       })),
       {
         job_name: "nomad",
@@ -52,7 +52,7 @@ export function prometheusConfig(env: Environment, agent: string): object {
         // Skipping verification is safe here: no token is sent, and the tailnet encrypts the connection.
         tls_config: { insecure_skip_verify: true },
         metrics_path: "/v1/metrics",
-        ...asPrometheus,
+        ...prometheusFormat,
         // List the nodes statically instead of discovering them, so that a node is still scraped while down and its
         // downtime is recorded.
         static_configs: nodes.map((node) => ({
@@ -64,9 +64,9 @@ export function prometheusConfig(env: Environment, agent: string): object {
         // Scrape only the local Consul agent, because each agent accepts requests only from its own node.
         job_name: "consul",
         metrics_path: "/v1/agent/metrics",
-        ...asPrometheus,
+        ...prometheusFormat,
         static_configs: [{ targets: [`${agent}:${CLUSTER_PORTS.consulHttp}`] }],
-        authorization: { credentials_file: TOKEN },
+        authorization: { credentials_file: CONSUL_TOKEN_PATH },
       },
     ],
   };

@@ -26,14 +26,14 @@ export const RENEW_WITHIN = Duration.days(30);
 /**
  * Disk usage that raises an alert. Postgres stops when its disk is full, and stays down until an operator frees space.
  */
-const FULL_PERCENT = 85;
+const DISK_ALERT_PERCENT = 85;
 /**
  * Fraction of Postgres' connection limit that raises an alert. A deploy runs replicas of both versions, so it needs
  * additional connections.
  */
-const CONNECTIONS = 0.9;
+const CONNECTION_ALERT_RATIO = 0.9;
 /** Minimum requests in five minutes for the error ratio alert. With fewer, a single error would distort the ratio. */
-const FEWEST_REQUESTS = 50;
+const MIN_REQUESTS_FOR_ERROR_ALERT = 50;
 const FAILED_ORDERS = 'gvfx_orders_count{status="failed"}';
 
 export function alertRules(env: Environment): AlertRule[] {
@@ -91,7 +91,7 @@ export function alertRules(env: Environment): AlertRule[] {
       : []),
     {
       alert: "ErrorsForUsers",
-      expr: `${ERROR_RATIO} > ${errors} and sum(increase(haproxy_frontend_http_requests_total[5m])) > ${FEWEST_REQUESTS}`,
+      expr: `${ERROR_RATIO} > ${errors} and sum(increase(haproxy_frontend_http_requests_total[5m])) > ${MIN_REQUESTS_FOR_ERROR_ALERT}`,
       for: Duration.minutes(1),
       severity: "critical",
       summary: "{{ $value | humanizePercentage }} of user requests fail with a 5xx status",
@@ -99,7 +99,7 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "DiskFull",
-      expr: `max by (node, disk) (nomad_client_host_disk_used_percent) > ${FULL_PERCENT}`,
+      expr: `max by (node, disk) (nomad_client_host_disk_used_percent) > ${DISK_ALERT_PERCENT}`,
       for: Duration.minutes(10),
       severity: "critical",
       summary: '{{ $labels.disk }} on {{ $labels.node }} is {{ $value | printf "%.0f" }} % full',
@@ -107,7 +107,7 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "ConnectionsUsedUp",
-      expr: `gvfx_postgres_connections > ${Math.floor(env.dataPlane.postgres.maxConnections * CONNECTIONS)}`,
+      expr: `gvfx_postgres_connections > ${Math.floor(env.dataPlane.postgres.maxConnections * CONNECTION_ALERT_RATIO)}`,
       for: Duration.minutes(2),
       severity: "warning",
       summary: `{{ $value }} of Postgres' ${env.dataPlane.postgres.maxConnections} connections are in use`,

@@ -52,11 +52,11 @@ export interface Screen {
  * Restricts a selector to samples from the last three scrapes. After a restart, Prometheus returns a series' last
  * sample for five minutes.
  */
-const current = (selector: string): string => `${selector} and time() - timestamp(${selector}) < 45`;
+const recentSamples = (selector: string): string => `${selector} and time() - timestamp(${selector}) < 45`;
 
 /** Returns the dashboard's definition for an environment. */
 export function screen(env: Environment): Screen {
-  const asked = questions(env).map(({ name }) => name);
+  const queryNames = questions(env).map(({ name }) => name);
   const { lateAfter, maxLag } = env.dataPlane.backup;
   return {
     environment: env.name,
@@ -64,12 +64,12 @@ export function screen(env: Environment): Screen {
       nodes: [...env.nodes, env.witness].map(({ name }) => name),
       maxLagSeconds: maxLag.seconds,
       queries: {
-        halt: `max by (since, reason) (${current("gvfx_guardian_trading_halted")})`,
-        killSwitch: `max(${current('gvfx_guardian_outage{finding="kill-switch"}')})`,
-        owner: `max by (worker_owner) (${current("gvfx_guardian_switches")})`,
-        worker: `max by (node) (${current('gvfx_worker_lease_phase{phase="active"}')})`,
-        nodes: `min by (node) (${current('up{job="nomad"}')})`,
-        backupLag: `max(${current("gvfx_backup_lag_seconds")})`,
+        halt: `max by (since, reason) (${recentSamples("gvfx_guardian_trading_halted")})`,
+        killSwitch: `max(${recentSamples('gvfx_guardian_outage{finding="kill-switch"}')})`,
+        owner: `max by (worker_owner) (${recentSamples("gvfx_guardian_switches")})`,
+        worker: `max by (node) (${recentSamples('gvfx_worker_lease_phase{phase="active"}')})`,
+        nodes: `min by (node) (${recentSamples('up{job="nomad"}')})`,
+        backupLag: `max(${recentSamples("gvfx_backup_lag_seconds")})`,
       },
     },
     marks: [
@@ -121,7 +121,7 @@ export function screen(env: Environment): Screen {
             unit: "seconds",
             limit: env.lease.ttl.seconds,
           },
-          ...(asked.includes("gvfx_orders")
+          ...(queryNames.includes("gvfx_orders")
             ? [
                 {
                   title: "Orders per 10 minutes",
@@ -133,7 +133,7 @@ export function screen(env: Environment): Screen {
             : []),
         ],
       },
-      ...(asked.includes("gvfx_feed")
+      ...(queryNames.includes("gvfx_feed")
         ? [
             {
               title: "Feeds: age of the newest row",

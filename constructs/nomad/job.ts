@@ -31,7 +31,9 @@ export class NomadJob extends Construct {
     const unpinned = unpinnedImages(job);
     const preconditions = [
       ...(props.preconditions ?? []),
-      ...(unpinned.length > 0 && (props.requireImageDigests ?? true) ? refuseDeploy(this, job.id, unpinned) : []),
+      ...(unpinned.length > 0 && (props.requireImageDigests ?? true)
+        ? unpinnedImagePrecondition(this, job.id, unpinned)
+        : []),
     ];
     this.resource = new Job(this, "job", {
       jobspec: escapeTemplates(renderJobJson(job)),
@@ -51,7 +53,7 @@ export class NomadJob extends Construct {
   }
 }
 
-const MARGIN = Duration.minutes(5);
+const DEPLOY_TIMEOUT_MARGIN = Duration.minutes(5);
 
 /**
  * Returns how long an apply waits for a job's deployment. It exceeds the longest possible deployment, so that Terraform
@@ -60,16 +62,16 @@ const MARGIN = Duration.minutes(5);
  */
 export function deployTimeout({ group }: JobSpec): Duration {
   // A periodic job has no deployment. It is only registered, and its next run uses the new version.
-  if (runsAtTimes(group)) return MARGIN;
+  if (runsAtTimes(group)) return DEPLOY_TIMEOUT_MARGIN;
   const drain = Duration.ms(
     Math.max(...group.tasks.map((task) => task.killTimeout.milliseconds)) + group.shutdownDelay.milliseconds,
   );
   const step = drain.plus(group.update.healthyDeadline);
   const longest = step.isLongerThan(group.update.progressDeadline) ? step : group.update.progressDeadline;
-  return longest.times(updateSteps(group)).plus(MARGIN);
+  return longest.times(countUpdateSteps(group)).plus(DEPLOY_TIMEOUT_MARGIN);
 }
 
-function updateSteps(group: Exclude<GroupSpec, PeriodicGroup | SysbatchGroup>): number {
+function countUpdateSteps(group: Exclude<GroupSpec, PeriodicGroup | SysbatchGroup>): number {
   switch (group.kind) {
     case "replicated":
       return group.count + group.canary.count;
@@ -96,7 +98,7 @@ export function unpinnedImages(job: JobSpec): string[] {
  * Returns a precondition that allows a plan but fails the apply, because timestamp() is unknown until apply. The
  * Terraform local exists only because a condition must reference another object.
  */
-function refuseDeploy(
+function unpinnedImagePrecondition(
   scope: Construct,
   job: string,
   unpinned: readonly string[],

@@ -24,7 +24,7 @@ export function renderJob(job: JobSpec): ApiJob {
     Datacenters: [job.datacenter],
     Priority: job.priority,
     Meta: { rationale: job.rationale, ...job.contentHashes },
-    TaskGroups: groupsOf(job.group).map(renderGroup),
+    TaskGroups: expandParallelGroup(job.group).map(renderGroup),
   };
 }
 
@@ -36,13 +36,13 @@ function jobType(group: GroupSpec): Pick<ApiJob, "Type" | "Periodic"> {
     case "system":
       return { Type: "system" };
     case "periodic":
-      return { Type: "batch", Periodic: every(group.interval) };
+      return { Type: "batch", Periodic: renderPeriodic(group.interval) };
     case "sysbatch":
-      return { Type: "sysbatch", Periodic: every(group.interval) };
+      return { Type: "sysbatch", Periodic: renderPeriodic(group.interval) };
   }
 }
 
-function every(interval: Duration): NonNullable<ApiJob["Periodic"]> {
+function renderPeriodic(interval: Duration): NonNullable<ApiJob["Periodic"]> {
   return { Enabled: true, Specs: [cronEvery(interval)], SpecType: "cron", ProhibitOverlap: true, TimeZone: "UTC" };
 }
 
@@ -50,7 +50,7 @@ function every(interval: Duration): NonNullable<ApiJob["Periodic"]> {
  * Returns the Nomad task groups for a group spec. A parallel group becomes one group per task, because Nomad fails a
  * group's tasks together.
  */
-function groupsOf(group: GroupSpec): readonly GroupSpec[] {
+function expandParallelGroup(group: GroupSpec): readonly GroupSpec[] {
   return runsAtTimes(group) && group.parallel
     ? group.tasks.map((task) => ({ ...group, name: task.name, tasks: [task] as const }))
     : [group];
@@ -78,7 +78,7 @@ function renderGroup(group: GroupSpec): ApiGroup {
   const reserved = group.ports.filter((p) => p.static !== undefined).map(renderPort);
   return {
     Name: group.name,
-    ...cardinality(group),
+    ...renderCountAndPlacement(group),
     Constraints: group.constraints.map((c) => ({ LTarget: c.attribute, Operand: c.operator, RTarget: c.value })),
     ...(group.avoidsNode
       ? { Affinities: [{ LTarget: "${node.unique.name}", Operand: "=", RTarget: group.avoidsNode, Weight: -100 }] }
@@ -95,8 +95,8 @@ function renderGroup(group: GroupSpec): ApiGroup {
       Delay: group.restart.delay.nanoseconds,
       Mode: group.restart.mode,
     },
-    ...movement(group),
-    ...replacement(group),
+    ...renderReschedulePolicy(group),
+    ...renderUpdatePolicy(group),
     ...(group.volume
       ? {
           Volumes: {
@@ -118,7 +118,7 @@ function renderGroup(group: GroupSpec): ApiGroup {
  * Renders a group's update policy and shutdown delay. Periodic groups have neither: their next run uses the new
  * version.
  */
-function replacement(group: GroupSpec): Pick<ApiGroup, "Update" | "ShutdownDelay"> {
+function renderUpdatePolicy(group: GroupSpec): Pick<ApiGroup, "Update" | "ShutdownDelay"> {
   if (runsAtTimes(group)) return {};
   return {
     Update: {
@@ -135,7 +135,7 @@ function replacement(group: GroupSpec): Pick<ApiGroup, "Update" | "ShutdownDelay
   };
 }
 
-function cardinality(group: GroupSpec): Pick<ApiGroup, "Count" | "Spreads" | "Scaling" | "Disconnect"> {
+function renderCountAndPlacement(group: GroupSpec): Pick<ApiGroup, "Count" | "Spreads" | "Scaling" | "Disconnect"> {
   switch (group.kind) {
     case "replicated":
       return { Count: group.count, Spreads: [{ Attribute: "${node.unique.id}", Weight: 100 }] };
@@ -158,7 +158,7 @@ function renderDisconnect({ replace, reconcile, lostAfter }: DisconnectPolicy): 
  * Renders a group's reschedule and migrate policies. System and sysbatch groups have neither, because they already run
  * on every eligible node.
  */
-function movement(group: GroupSpec): Pick<ApiGroup, "ReschedulePolicy" | "Migrate"> {
+function renderReschedulePolicy(group: GroupSpec): Pick<ApiGroup, "ReschedulePolicy" | "Migrate"> {
   if (group.kind === "system" || group.kind === "sysbatch") return {};
   // Disable rescheduling and leave the retry to the next run. By default, Nomad would retry once within a day.
   if (group.kind === "periodic")

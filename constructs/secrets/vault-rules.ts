@@ -56,9 +56,9 @@ export function operatorRules(mount: string): VaultRules {
   };
 }
 
-const LABELLED: ReadonlySet<string> = new Set(["path"]);
+const LABELLED_BLOCK_TYPES: ReadonlySet<string> = new Set(["path"]);
 
 /** Renders a Vault policy as HCL. */
 export function vaultPolicyText(rules: VaultRules): string {
-  return policyText(rules, LABELLED);
+  return policyText(rules, LABELLED_BLOCK_TYPES);
 }

@@ -73,7 +73,7 @@ export class VaultWorkloads extends Construct {
       dependsOn: props.dependsOn,
     });
 
-    for (const job of jobsWithSecrets()) this.grant(login, job, props);
+    for (const job of jobsWithSecrets()) this.createJobRole(login, job, props);
 
     new Policy(this, "operator", {
       name: vaultOperatorPolicy(props.namespace),
@@ -81,7 +81,7 @@ export class VaultWorkloads extends Construct {
     });
   }
 
-  private grant(login: JwtAuthBackend, job: JobName, props: VaultWorkloadsProps): void {
+  private createJobRole(login: JwtAuthBackend, job: JobName, props: VaultWorkloadsProps): void {
     const roleName = vaultRole(props.namespace, job);
     const policy = new Policy(this, `policy-${job}`, {
       name: roleName,

@@ -13,12 +13,12 @@ import type { Environment } from "../../environments/schema";
  * Path to the project root from cdktf.out/stacks/<stack>, where cdktf runs Terraform. A relative path keeps the output
  * machine-independent.
  */
-const FROM_STACK_FOLDER = "../../..";
+const PROJECT_ROOT_FROM_STACK = "../../..";
 
 export function configureBackend(stack: TerraformStack, backend: Environment["backend"]): void {
   const id = stack.node.id;
   if (backend.kind === "local") {
-    const folder = backend.folder.startsWith("/") ? backend.folder : `${FROM_STACK_FOLDER}/${backend.folder}`;
+    const folder = backend.folder.startsWith("/") ? backend.folder : `${PROJECT_ROOT_FROM_STACK}/${backend.folder}`;
     new LocalBackend(stack, { path: `${folder}/${id}.tfstate` });
     return;
   }

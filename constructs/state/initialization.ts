@@ -27,7 +27,7 @@ const backendSchema = z.discriminatedUnion("type", [
  */
 export function forgetOtherStates(outdir: string, stacks: readonly string[], others: readonly Backend[]): void {
   for (const stack of stacks) {
-    if (isStateOfAny(rememberedBackend(outdir, stack), stack, others)) rmSync(memoryOf(outdir, stack));
+    if (isStateOfAny(rememberedBackend(outdir, stack), stack, others)) rmSync(backendRecordPath(outdir, stack));
   }
 }
 
@@ -36,11 +36,11 @@ export function forgetOtherStates(outdir: string, stacks: readonly string[], oth
  * initialized.
  */
 export function rememberedBackend(outdir: string, stack: string): unknown {
-  const file = memoryOf(outdir, stack);
+  const file = backendRecordPath(outdir, stack);
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as { backend?: unknown }).backend : undefined;
 }
 
-const memoryOf = (outdir: string, stack: string): string =>
+const backendRecordPath = (outdir: string, stack: string): string =>
   join(outdir, "stacks", stack, ".terraform", "terraform.tfstate");
 
 /**

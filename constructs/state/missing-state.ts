@@ -29,10 +29,10 @@ export function findMissingState(env: Environment, stack: string): ProblemError 
   const { backend, nomad } = env;
   if (backend.kind !== "local" || stack === "lab" || !existsSync(nomad.authorityFile)) return undefined;
   const files = ["foundation", stack].map((id) => join(backend.folder, `${id}.tfstate`));
-  return files.every(isEmpty) ? missingStateError(env, files[0]) : undefined;
+  return files.every(isStateEmpty) ? missingStateError(env, files[0]) : undefined;
 }
 
-function isEmpty(file: string): boolean {
+function isStateEmpty(file: string): boolean {
   if (!existsSync(file)) return true;
   try {
     const { resources = [] } = JSON.parse(readFileSync(file, "utf8").trim() || "{}") as { resources?: unknown[] };

@@ -30,18 +30,18 @@ export function writeInPlace(environment: string, synthesize: (outdir: string) =
         ? join(dirname(asked), outputFolder(environment))
         : asked;
   mkdirSync(own, { recursive: true });
-  const beside = mkdtempSync(join(own, ".synth-"));
+  const tempDir = mkdtempSync(join(own, ".synth-"));
   try {
-    synthesize(beside);
-    replaceStacks(beside, own);
+    synthesize(tempDir);
+    replaceStacks(tempDir, own);
   } catch (error) {
     for (const file of stackFiles(own)) rmSync(join(own, file));
     throw error;
   } finally {
-    rmSync(beside, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
     if (readdirSync(own).length === 0) rmdirSync(own);
   }
-  if (asked !== undefined && join(own) !== join(asked)) pointTo(own, asked);
+  if (asked !== undefined && join(own) !== join(asked)) writeRedirectManifest(own, asked);
   return own;
 }
 
@@ -51,7 +51,7 @@ export function writeInPlace(environment: string, synthesize: (outdir: string) =
  */
 function replaceStacks(from: string, to: string): void {
   const files = stackFiles(from);
-  for (const gone of stackFiles(to).filter((file) => !files.includes(file))) rmSync(join(to, gone));
+  for (const obsolete of stackFiles(to).filter((file) => !files.includes(file))) rmSync(join(to, obsolete));
   for (const file of [...files, MANIFEST]) {
     if (existsSync(join(to, file)) && readFileSync(join(to, file)).equals(readFileSync(join(from, file)))) continue;
     mkdirSync(dirname(join(to, file)), { recursive: true });
@@ -76,7 +76,7 @@ interface Manifest {
 }
 
 /** Writes a manifest to the directory that cdktf reads, pointing to the stacks in the environment's own directory. */
-function pointTo(own: string, asked: string): void {
+function writeRedirectManifest(own: string, asked: string): void {
   const manifest = JSON.parse(readFileSync(join(own, MANIFEST), "utf8")) as Manifest;
   for (const stack of Object.values(manifest.stacks)) {
     for (const path of STACK_PATHS) stack[path] = join(relative(asked, own), stack[path]);

@@ -36,14 +36,14 @@ export abstract class PlatformStack extends TerraformStack {
   }
 }
 
-interface Declared {
+interface StackDeclarations {
   readonly resource?: Readonly<Record<string, object>>;
   readonly data?: Readonly<Record<string, object>>;
 }
 
 /** Returns the addresses of the resources and data sources in a synthesized stack. */
-function addresses(text: string): string[] {
-  const { resource = {}, data = {} } = JSON.parse(text) as Declared;
+function declaredAddresses(text: string): string[] {
+  const { resource = {}, data = {} } = JSON.parse(text) as StackDeclarations;
   const of = (prefix: string, types: Readonly<Record<string, object>>) =>
     Object.entries(types).flatMap(([type, names]) => Object.keys(names).map((name) => `${prefix}${type}.${name}`));
   return [...of("", resource), ...of("data.", data)];
@@ -54,7 +54,7 @@ function addresses(text: string): string[] {
  * @param stacks each stack's ID and synthesized JSON
  */
 export function danglingReferences(stacks: readonly (readonly [id: string, text: string])[]): string[] {
-  const declared = stacks.map(([id, text]) => [id, new Set(addresses(text))] as const);
+  const declared = stacks.map(([id, text]) => [id, new Set(declaredAddresses(text))] as const);
   return stacks.flatMap(([id, text]) => {
     const own = declared.find(([other]) => other === id)![1];
     // One pass finds every `.name.`, so the text is searched only for the few addresses that it may contain.

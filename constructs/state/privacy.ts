@@ -8,7 +8,7 @@ import { STACK_IDS } from "../../contracts/stacks";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
 
-const isState = (name: string): boolean => name.includes(".tfstate");
+const isStateFile = (name: string): boolean => name.includes(".tfstate");
 
 /**
  * Makes existing state files accessible only to their owner. Their directory is restricted too, which protects files
@@ -17,22 +17,22 @@ const isState = (name: string): boolean => name.includes(".tfstate");
 export function makeStatesPrivate({ name, backend }: Environment, outdir = outputFolder(name)): void {
   // After a move to HCP Terraform, the old files stay until the operator removes them.
   const states = backend.kind === "local" ? backend.folder : join(".gvfx", "state", name);
-  wherePermitted(() => {
+  ignoreAccessErrors(() => {
     if (backend.kind === "local") mkdirSync(states, { recursive: true, mode: 0o700 });
     // Leave the permissions of a directory with other content, such as the checkout, unchanged.
-    if (readdirSync(states).every((file) => isState(file) || file.startsWith("."))) chmodSync(states, 0o700);
+    if (readdirSync(states).every((file) => isStateFile(file) || file.startsWith("."))) chmodSync(states, 0o700);
   });
   // Terraform writes errored.tfstate beside the stack when the backend fails.
   for (const folder of [states, ...STACK_IDS.map((stack) => join(outdir, "stacks", stack))])
-    for (const file of wherePermitted(() => readdirSync(folder, { withFileTypes: true })) ?? [])
-      if (file.isFile() && isState(file.name)) wherePermitted(() => chmodSync(join(folder, file.name), 0o600));
+    for (const file of ignoreAccessErrors(() => readdirSync(folder, { withFileTypes: true })) ?? [])
+      if (file.isFile() && isStateFile(file.name)) ignoreAccessErrors(() => chmodSync(join(folder, file.name), 0o600));
 }
 
 /**
  * Runs `action`, ignoring missing-file and permission errors. Synth also runs where the states are absent or belong to
  * another user, as in a pull request's pipeline.
  */
-function wherePermitted<T>(action: () => T): T | undefined {
+function ignoreAccessErrors<T>(action: () => T): T | undefined {
   try {
     return action();
   } catch (error) {

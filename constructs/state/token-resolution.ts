@@ -5,7 +5,7 @@
  */
 import { Token, Tokenization, type ResolveOptions } from "cdktf";
 
-const resolveAll = Tokenization.resolve;
+const resolveWithCdktf = Tokenization.resolve;
 
 /**
  * Runs synchronous `work` with `Tokenization.resolve` replaced by the faster version. cdktf has no option to set a
@@ -18,7 +18,7 @@ export function withFastResolution<T>(work: () => T): T {
       return resolveTokens(value, options);
     } catch {
       // Resolve again with cdktf alone: its error names the path of the bad value only if it starts from the root.
-      return resolveAll(value, options);
+      return resolveWithCdktf(value, options);
     }
   };
   try {
@@ -33,7 +33,7 @@ function resolveTokens(value: unknown, options: ResolveOptions): unknown {
   // A list token is encoded in an element, and a map token in a key, so cdktf must receive such lists and maps intact.
   if (Array.isArray(value) && value.every((item) => typeof item === "object" || isLiteral(item)))
     return value.map((item) => resolveTokens(item, options)).filter((item) => item !== undefined);
-  if (!isPlainObject(value) || !Object.keys(value).every(isLiteral)) return resolveAll(value, options);
+  if (!isPlainObject(value) || !Object.keys(value).every(isLiteral)) return resolveWithCdktf(value, options);
   const result: Record<string, unknown> = {};
   for (const key of Object.keys(value)) {
     const resolved = resolveTokens(value[key], options);

@@ -22,9 +22,9 @@ import {
 const tcp = (...ports: readonly (number | string)[]): string[] => unique(ports.map((port) => `tcp:${port}`));
 const udp = (...ports: readonly (number | string)[]): string[] => unique(ports.map((port) => `udp:${port}`));
 
-const DNS = [`tcp:${P.dns}`, `udp:${P.dns}`];
+const DNS_PORTS = [`tcp:${P.dns}`, `udp:${P.dns}`];
 /** Nomad's dynamic port range, on which allocations are published. */
-const ALLOCATIONS = `${NOMAD_DYNAMIC_PORTS.min}-${NOMAD_DYNAMIC_PORTS.max}`;
+const ALLOCATION_PORT_RANGE = `${NOMAD_DYNAMIC_PORTS.min}-${NOMAD_DYNAMIC_PORTS.max}`;
 
 /** Whether the platform's witness is one of the exit nodes. */
 export function witnessIsExit({ egress }: Pick<TailnetEnvironment, "egress">): boolean {
@@ -59,7 +59,7 @@ function peopleGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     {
       src: [tailnet.userGroup],
       dst: [tags.app],
-      ip: [...tcp(ports.frontend, ports.api), ...DNS],
+      ip: [...tcp(ports.frontend, ports.api), ...DNS_PORTS],
       purpose: "users open the app and its API, and resolve their names",
     },
     {
@@ -72,9 +72,9 @@ function peopleGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
       src: [tailnet.operatorGroup],
       dst: [tags.app],
       ip: [
-        ...tcp(ports.frontend, ports.api, ports.rlService, ports.convex, ports.convexSite, ALLOCATIONS),
+        ...tcp(ports.frontend, ports.api, ports.rlService, ports.convex, ports.convexSite, ALLOCATION_PORT_RANGE),
         ...tcp(...metricsPort(environment)),
-        ...DNS,
+        ...DNS_PORTS,
       ],
       purpose: "operators use every service, move Convex data and read the metrics of single allocations",
     },
@@ -160,7 +160,7 @@ function clusterGrants(environment: TailnetEnvironment, tags: TailnetTags): Acce
     {
       src: verifiers,
       dst: [tags.app],
-      ip: DNS,
+      ip: DNS_PORTS,
       purpose: `${who} resolve the health-checked name under which they fetch them`,
     },
   ];
@@ -176,7 +176,10 @@ function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGr
     {
       src: [tags.app],
       dst: [tags.app],
-      ip: [...tcp(ports.frontend, ports.api, ports.rlService, ports.convex, ports.convexSite, ALLOCATIONS), ...DNS],
+      ip: [
+        ...tcp(ports.frontend, ports.api, ports.rlService, ports.convex, ports.convexSite, ALLOCATION_PORT_RANGE),
+        ...DNS_PORTS,
+      ],
       purpose: "services call each other by name through the gateway, which reaches the allocations on either node",
     },
     {
@@ -269,7 +272,7 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     {
       src: legacyHost(environment),
       dst: [tags.app],
-      ip: [...tcp(ports.convex, ports.convexSite), ...DNS],
+      ip: [...tcp(ports.convex, ports.convexSite), ...DNS_PORTS],
       purpose: "the legacy processes use the moved Convex, by its name",
     },
     ...(dataMove.timescale

@@ -24,7 +24,7 @@ import {
   vaultServers,
 } from "./selectors";
 
-const at = (hosts: string | readonly string[], ...ports: readonly number[]): string[] =>
+const hostPortTargets = (hosts: string | readonly string[], ...ports: readonly number[]): string[] =>
   [hosts].flat().flatMap((host) => unique(ports).map((port) => `${host}:${port}`));
 /**
  * Returns the selectors that are not addresses. Denials cannot be tested for an address, because they depend on the
@@ -46,7 +46,7 @@ export function accessTests(environment: TailnetEnvironment, tags: TailnetTags):
   return [
     ...peopleTests(environment, tags),
     ...clusterTests(environment, tags),
-    ...refusedTests(environment, tags),
+    ...isolationTests(environment, tags),
     ...legacyTests(environment, tags),
   ].filter(({ accept = [], deny = [] }) => accept.length + deny.length > 0);
 }
@@ -62,18 +62,19 @@ function consulTags(environment: TailnetEnvironment, tags: TailnetTags): string[
   ]);
 }
 
-const vaultDenied = (environment: TailnetEnvironment): string[] => at(tagsAmong(vaultServers(environment)), P.vault);
+const vaultDenyTargets = (environment: TailnetEnvironment): string[] =>
+  hostPortTargets(tagsAmong(vaultServers(environment)), P.vault);
 
 /** Returns tests that deny a source access to Consul and Vault. The platform's own tags are in a separate entry. */
-function denyStores(src: string, environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
+function denyConsulAndVault(src: string, environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
   const ports = [P.consulRpc, ...consulApiPorts(environment)];
   const consul = consulTags(environment, tags);
   return [
     deny(
       src,
       "tcp",
-      ...vaultDenied(environment),
-      ...at(
+      ...vaultDenyTargets(environment),
+      ...hostPortTargets(
         consul.filter((tag) => tag !== tags.server),
         ...ports,
       ),
@@ -81,7 +82,7 @@ function denyStores(src: string, environment: TailnetEnvironment, tags: TailnetT
     deny(
       src,
       "tcp",
-      ...at(
+      ...hostPortTargets(
         consul.filter((tag) => tag === tags.server),
         ...ports,
       ),
@@ -93,16 +94,18 @@ function denyStores(src: string, environment: TailnetEnvironment, tags: TailnetT
  * Returns the source for tests of user access: the users' group. Tailscale's tests do not support autogroups, so for
  * `autogroup:member` it returns a member who is not an operator, or undefined if there is none.
  */
-function userOf({ tailnet: { userGroup, userGroupMembers, operators } }: TailnetEnvironment): string | undefined {
+function userTestSource({
+  tailnet: { userGroup, userGroupMembers, operators },
+}: TailnetEnvironment): string | undefined {
   return userGroup.startsWith("group:") ? userGroup : userGroupMembers.find((member) => !operators.includes(member));
 }
 
 function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
   const { tailnet, ports } = environment;
-  const user = userOf(environment);
+  const user = userTestSource(environment);
   const operator = tailnet.operatorGroup;
   const ssh = serverSshPorts(environment);
-  const data = at(tags.db, ports.postgres, ports.objectstore);
+  const data = hostPortTargets(tags.db, ports.postgres, ports.objectstore);
   const userTests =
     user === undefined
       ? []
@@ -111,20 +114,33 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
             user,
             "tcp",
             ...data,
-            ...at(tags.app, ports.convex, ports.convexSite, ports.rlService, DYNAMIC.min, DYNAMIC.max, P.consulSerfLan),
-            ...at(tags.app, ...metricsPort(environment)),
-            ...at(tags.server, ...ssh, P.nomadHttp, P.nomadRpc, P.nomadSerf),
-            ...at(tags.witness, ...ssh, P.nomadHttp),
+            ...hostPortTargets(
+              tags.app,
+              ports.convex,
+              ports.convexSite,
+              ports.rlService,
+              DYNAMIC.min,
+              DYNAMIC.max,
+              P.consulSerfLan,
+            ),
+            ...hostPortTargets(tags.app, ...metricsPort(environment)),
+            ...hostPortTargets(tags.server, ...ssh, P.nomadHttp, P.nomadRpc, P.nomadSerf),
+            ...hostPortTargets(tags.witness, ...ssh, P.nomadHttp),
           ),
-          deny(user, "udp", ...at(tags.server, P.nomadSerf), ...at(tags.app, P.consulSerfLan)),
-          ...denyStores(user, environment, tags),
+          deny(
+            user,
+            "udp",
+            ...hostPortTargets(tags.server, P.nomadSerf),
+            ...hostPortTargets(tags.app, P.consulSerfLan),
+          ),
+          ...denyConsulAndVault(user, environment, tags),
         ];
   // Tailscale's tests do not count an owner or administrator as a member, so allowed access can be tested only for a
   // group.
   const userReach = user?.startsWith("group:")
     ? [
-        accept(user, "tcp", ...at(tags.app, ports.frontend, ports.api, P.dns)),
-        accept(user, "udp", ...at(tags.app, P.dns)),
+        accept(user, "tcp", ...hostPortTargets(tags.app, ports.frontend, ports.api, P.dns)),
+        accept(user, "udp", ...hostPortTargets(tags.app, P.dns)),
       ]
     : [];
   return [
@@ -133,8 +149,8 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
     accept(
       operator,
       "tcp",
-      ...at(nomadServers(environment), ...ssh, P.nomadHttp),
-      ...at(
+      ...hostPortTargets(nomadServers(environment), ...ssh, P.nomadHttp),
+      ...hostPortTargets(
         tags.app,
         ports.frontend,
         ports.api,
@@ -147,14 +163,14 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
         ...metricsPort(environment),
       ),
     ),
-    accept(operator, "udp", ...at(tags.app, P.dns)),
+    accept(operator, "udp", ...hostPortTargets(tags.app, P.dns)),
     accept(
       operator,
       "tcp",
-      ...at(consulApiHosts(environment), ...consulApiPorts(environment)),
-      ...at(vaultServers(environment), P.vault),
+      ...hostPortTargets(consulApiHosts(environment), ...consulApiPorts(environment)),
+      ...hostPortTargets(vaultServers(environment), P.vault),
     ),
-    deny(operator, "tcp", ...data, ...at(tags.server, P.nomadRpc, P.nomadSerf)),
+    deny(operator, "tcp", ...data, ...hostPortTargets(tags.server, P.nomadRpc, P.nomadSerf)),
   ];
 }
 
@@ -162,23 +178,23 @@ function clusterTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
   const { ports } = environment;
   const [servers, consul, vault] = [nomadServers(environment), consulServers(environment), vaultServers(environment)];
   const consulPorts = [P.consulRpc, P.consulSerfLan, ...consulApiPorts(environment), P.consulGrpc, P.consulGrpcTls];
-  const gossip = at(consulAgents(environment), P.consulSerfLan);
+  const gossip = hostPortTargets(consulAgents(environment), P.consulSerfLan);
   const otherClients = nomadClients(environment).filter((client) => client !== tags.app);
   const amongConsulServers = consulServersOnNodes(environment).length > 0 ? consul : [];
   return [
     ...servers.flatMap((src) => [
-      accept(src, "tcp", ...at(servers, P.nomadHttp, P.nomadRpc, P.nomadSerf), ...gossip),
-      accept(src, "udp", ...at(servers, P.nomadSerf), ...gossip),
+      accept(src, "tcp", ...hostPortTargets(servers, P.nomadHttp, P.nomadRpc, P.nomadSerf), ...gossip),
+      accept(src, "udp", ...hostPortTargets(servers, P.nomadSerf), ...gossip),
     ]),
     ...otherClients.flatMap((src) => [
-      accept(src, "tcp", ...at(servers, P.nomadRpc), ...gossip),
+      accept(src, "tcp", ...hostPortTargets(servers, P.nomadRpc), ...gossip),
       accept(src, "udp", ...gossip),
     ]),
     accept(
       tags.app,
       "tcp",
-      ...at(servers, P.nomadRpc),
-      ...at(
+      ...hostPortTargets(servers, P.nomadRpc),
+      ...hostPortTargets(
         tags.app,
         ports.frontend,
         ports.api,
@@ -189,36 +205,36 @@ function clusterTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
         DYNAMIC.max,
         P.dns,
       ),
-      ...at(tags.db, ports.postgres, ports.objectstore),
+      ...hostPortTargets(tags.db, ports.postgres, ports.objectstore),
       ...gossip,
     ),
-    accept(tags.app, "udp", ...at(tags.app, P.dns), ...gossip),
-    accept(tags.app, "tcp", ...at(consul, ...consulPorts), ...at(vault, P.vault)),
-    accept(tags.app, "udp", ...at(consul, P.consulSerfLan)),
+    accept(tags.app, "udp", ...hostPortTargets(tags.app, P.dns), ...gossip),
+    accept(tags.app, "tcp", ...hostPortTargets(consul, ...consulPorts), ...hostPortTargets(vault, P.vault)),
+    accept(tags.app, "udp", ...hostPortTargets(consul, P.consulSerfLan)),
     ...[...servers, ...otherClients].flatMap((src) => [
-      accept(src, "tcp", ...at(consul, ...consulPorts)),
-      accept(src, "udp", ...at(consul, P.consulSerfLan)),
+      accept(src, "tcp", ...hostPortTargets(consul, ...consulPorts)),
+      accept(src, "udp", ...hostPortTargets(consul, P.consulSerfLan)),
     ]),
     ...consul.flatMap((src) => [
-      accept(src, "tcp", ...at(tags.server, P.nomadHttp), ...at(tags.app, P.dns), ...gossip),
-      accept(src, "udp", ...at(tags.app, P.dns), ...gossip),
+      accept(src, "tcp", ...hostPortTargets(tags.server, P.nomadHttp), ...hostPortTargets(tags.app, P.dns), ...gossip),
+      accept(src, "udp", ...hostPortTargets(tags.app, P.dns), ...gossip),
     ]),
     ...amongConsulServers.flatMap((src) => [
-      accept(src, "tcp", ...at(consul, P.consulRpc, P.consulSerfLan, P.consulSerfWan)),
-      accept(src, "udp", ...at(consul, P.consulSerfLan, P.consulSerfWan)),
+      accept(src, "tcp", ...hostPortTargets(consul, P.consulRpc, P.consulSerfLan, P.consulSerfWan)),
+      accept(src, "udp", ...hostPortTargets(consul, P.consulSerfLan, P.consulSerfWan)),
     ]),
     ...vault.flatMap((src) => [
-      accept(src, "tcp", ...at(tags.server, P.nomadHttp), ...at(tags.app, P.dns)),
-      accept(src, "udp", ...at(tags.app, P.dns)),
+      accept(src, "tcp", ...hostPortTargets(tags.server, P.nomadHttp), ...hostPortTargets(tags.app, P.dns)),
+      accept(src, "udp", ...hostPortTargets(tags.app, P.dns)),
     ]),
   ];
 }
 
-function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
+function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
   const { tailnet, ports } = environment;
   const ssh = serverSshPorts(environment);
-  const data = at(tags.db, ports.postgres, ports.objectstore);
-  const app = at(
+  const data = hostPortTargets(tags.db, ports.postgres, ports.objectstore);
+  const app = hostPortTargets(
     tags.app,
     ports.frontend,
     ports.api,
@@ -228,27 +244,33 @@ function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
     DYNAMIC.min,
     DYNAMIC.max,
   );
-  const server = at(tags.server, ...ssh, P.nomadHttp, P.nomadRpc, P.nomadSerf);
+  const server = hostPortTargets(tags.server, ...ssh, P.nomadHttp, P.nomadRpc, P.nomadSerf);
   return [
     // A Nomad client needs only a server's RPC port, never its gossip port or HTTP API.
-    deny(tags.app, "tcp", ...at(tags.server, ...ssh, P.nomadHttp, P.nomadSerf)),
-    deny(tags.app, "udp", ...at(tags.server, P.nomadSerf)),
+    deny(tags.app, "tcp", ...hostPortTargets(tags.server, ...ssh, P.nomadHttp, P.nomadSerf)),
+    deny(tags.app, "udp", ...hostPortTargets(tags.server, P.nomadSerf)),
     // The witness has both tags, and neither may give it access to the app or to secrets.
     ...[tags.witness, tags.server].flatMap((src) => [
       deny(src, "tcp", ...app, ...data),
-      deny(src, "tcp", ...vaultDenied(environment)),
+      deny(src, "tcp", ...vaultDenyTargets(environment)),
     ]),
     // Consul and Vault only verify workload identities, and need no access to the app.
     ...tagsAmong([...consulServers(environment), ...vaultServers(environment)]).map((src) =>
-      deny(src, "tcp", ...app, ...data, ...at(tags.server, ...ssh, P.nomadRpc, P.nomadSerf)),
+      deny(src, "tcp", ...app, ...data, ...hostPortTargets(tags.server, ...ssh, P.nomadRpc, P.nomadSerf)),
     ),
     // The machine that plans a pull request runs that request's code. It may reach only Nomad's API, with a read-only
     // token.
     ...(tailnet.reviewTag
       ? [
-          accept(tailnet.reviewTag, "tcp", ...at(tags.server, P.nomadHttp)),
-          deny(tailnet.reviewTag, "tcp", ...app, ...data, ...at(tags.server, ...ssh, P.nomadRpc, P.nomadSerf)),
-          ...denyStores(tailnet.reviewTag, environment, tags),
+          accept(tailnet.reviewTag, "tcp", ...hostPortTargets(tags.server, P.nomadHttp)),
+          deny(
+            tailnet.reviewTag,
+            "tcp",
+            ...app,
+            ...data,
+            ...hostPortTargets(tags.server, ...ssh, P.nomadRpc, P.nomadSerf),
+          ),
+          ...denyConsulAndVault(tailnet.reviewTag, environment, tags),
         ]
       : []),
     // The stranger tag represents any other device, so this also catches rules for "*" or for all tagged devices.
@@ -258,15 +280,20 @@ function refusedTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
       ...app,
       ...data,
       ...server,
-      ...at(tags.witness, ...ssh, P.nomadHttp),
-      ...at(tags.app, ...ssh, P.dns, P.consulSerfLan),
-      ...at(
+      ...hostPortTargets(tags.witness, ...ssh, P.nomadHttp),
+      ...hostPortTargets(tags.app, ...ssh, P.dns, P.consulSerfLan),
+      ...hostPortTargets(
         consulServersOnNodes(environment).length > 0 ? tags.server : [],
         P.consulRpc,
         ...consulApiPorts(environment),
       ),
     ),
-    deny(tags.stranger, "udp", ...at(tags.app, P.dns, P.consulSerfLan), ...at(tags.server, P.nomadSerf)),
+    deny(
+      tags.stranger,
+      "udp",
+      ...hostPortTargets(tags.app, P.dns, P.consulSerfLan),
+      ...hostPortTargets(tags.server, P.nomadSerf),
+    ),
   ];
 }
 
@@ -274,44 +301,48 @@ function legacyTests(environment: TailnetEnvironment, tags: TailnetTags): Access
   const { legacy, tailnet, ports, dataMove } = environment;
   if (legacy.retired) return [];
   const own = legacyPorts(environment);
-  const user = userOf(environment);
+  const user = userTestSource(environment);
   const group = user?.startsWith("group:") ? user : undefined;
   if (legacy.host.node !== undefined) {
     return [
-      accept(tags.app, "tcp", ...at(tags.app, ...own.gateway)),
-      ...(group ? [accept(group, "tcp", ...at(tags.app, ...own.users))] : []),
-      accept(tailnet.operatorGroup, "tcp", ...at(tags.app, ...own.operators)),
+      accept(tags.app, "tcp", ...hostPortTargets(tags.app, ...own.gateway)),
+      ...(group ? [accept(group, "tcp", ...hostPortTargets(tags.app, ...own.users))] : []),
+      accept(tailnet.operatorGroup, "tcp", ...hostPortTargets(tags.app, ...own.operators)),
     ];
   }
   const [host] = legacyHost(environment);
   const tests = [
-    accept(tags.app, "tcp", ...at(host, ...own.gateway)),
-    deny(tags.app, "tcp", ...at(host, sshPort(legacy.host.ssh))),
-    ...(group ? [accept(group, "tcp", ...at(host, ...own.users))] : []),
+    accept(tags.app, "tcp", ...hostPortTargets(host, ...own.gateway)),
+    deny(tags.app, "tcp", ...hostPortTargets(host, sshPort(legacy.host.ssh))),
+    ...(group ? [accept(group, "tcp", ...hostPortTargets(host, ...own.users))] : []),
     ...(user
       ? [
           deny(
             user,
             "tcp",
-            ...at(host, sshPort(legacy.host.ssh), ...own.operators.filter((port) => !own.users.includes(port))),
+            ...hostPortTargets(
+              host,
+              sshPort(legacy.host.ssh),
+              ...own.operators.filter((port) => !own.users.includes(port)),
+            ),
           ),
         ]
       : []),
-    accept(tailnet.operatorGroup, "tcp", ...at(host, sshPort(legacy.host.ssh), ...own.operators)),
-    accept(host, "tcp", ...at(tags.app, ports.convex, ports.convexSite, P.dns)),
-    accept(host, "udp", ...at(tags.app, P.dns)),
-    accept(host, "tcp", ...at(consulApiHosts(environment), ...consulApiPorts(environment))),
+    accept(tailnet.operatorGroup, "tcp", ...hostPortTargets(host, sshPort(legacy.host.ssh), ...own.operators)),
+    accept(host, "tcp", ...hostPortTargets(tags.app, ports.convex, ports.convexSite, P.dns)),
+    accept(host, "udp", ...hostPortTargets(tags.app, P.dns)),
+    accept(host, "tcp", ...hostPortTargets(consulApiHosts(environment), ...consulApiPorts(environment))),
     deny(
       host,
       "tcp",
-      ...at(tags.server, ...serverSshPorts(environment), P.nomadHttp, P.nomadRpc, P.nomadSerf),
-      ...at(tags.db, ports.objectstore, ...(dataMove.timescale ? [] : [ports.postgres])),
-      ...at(tags.app, ports.rlService, DYNAMIC.min, DYNAMIC.max),
+      ...hostPortTargets(tags.server, ...serverSshPorts(environment), P.nomadHttp, P.nomadRpc, P.nomadSerf),
+      ...hostPortTargets(tags.db, ports.objectstore, ...(dataMove.timescale ? [] : [ports.postgres])),
+      ...hostPortTargets(tags.app, ports.rlService, DYNAMIC.min, DYNAMIC.max),
     ),
-    ...(dataMove.timescale ? [accept(host, "tcp", ...at(tags.db, ports.postgres))] : []),
-    deny(host, "udp", ...at(tags.server, P.nomadSerf)),
-    deny(host, "tcp", ...vaultDenied(environment)),
-    deny(tags.stranger, "tcp", ...at(host, sshPort(legacy.host.ssh), ...own.operators)),
+    ...(dataMove.timescale ? [accept(host, "tcp", ...hostPortTargets(tags.db, ports.postgres))] : []),
+    deny(host, "udp", ...hostPortTargets(tags.server, P.nomadSerf)),
+    deny(host, "tcp", ...vaultDenyTargets(environment)),
+    deny(tags.stranger, "tcp", ...hostPortTargets(host, sshPort(legacy.host.ssh), ...own.operators)),
   ];
   // Omit the deny tests for an untagged legacy host: it also has whatever access the operator's rules give its user.
   return isAddress(host) ? tests.filter((test) => !test.deny) : tests;

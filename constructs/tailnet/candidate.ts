@@ -10,18 +10,18 @@ import { unique } from "./selectors";
 
 export type LivePolicy = Readonly<Record<string, unknown>>;
 
-const entries = (value: unknown): LivePolicy =>
+const asObject = (value: unknown): LivePolicy =>
   typeof value === "object" && value !== null ? (value as LivePolicy) : {};
-const list = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
-const texts = (value: unknown): string[] => list(value).map(String);
-const without = (value: unknown, keys: readonly string[]): LivePolicy =>
-  Object.fromEntries(Object.entries(entries(value)).filter(([key]) => !keys.includes(key.toLowerCase())));
-const allIn = (values: readonly string[], known: readonly string[]): boolean =>
+const asArray = (value: unknown): unknown[] => (Array.isArray(value) ? value : []);
+const asStrings = (value: unknown): string[] => asArray(value).map(String);
+const omitKeys = (value: unknown, keys: readonly string[]): LivePolicy =>
+  Object.fromEntries(Object.entries(asObject(value)).filter(([key]) => !keys.includes(key.toLowerCase())));
+const isNonEmptySubset = (values: readonly string[], known: readonly string[]): boolean =>
   values.length > 0 && values.every((value) => known.includes(value));
 
 /** Returns an object's property regardless of the key's case, as Tailscale reads it. */
-function field(value: unknown, name: string): unknown {
-  return Object.entries(entries(value)).find(([key]) => key.toLowerCase() === name)?.[1];
+function getFieldIgnoringCase(value: unknown, name: string): unknown {
+  return Object.entries(asObject(value)).find(([key]) => key.toLowerCase() === name)?.[1];
 }
 
 /**
@@ -29,53 +29,54 @@ function field(value: unknown, name: string): unknown {
  * platform's grants would end that access.
  */
 export function allowsAllImplicitly(live: LivePolicy): boolean {
-  return field(live, "acls") === undefined && field(live, "grants") === undefined;
+  return getFieldIgnoringCase(live, "acls") === undefined && getFieldIgnoringCase(live, "grants") === undefined;
 }
 
 /** Returns the live tailnet policy with the platform's entries merged in. */
 export function candidatePolicy(environment: TailnetEnvironment, live: LivePolicy): LivePolicy {
   const ours = mergeSubject(environment);
   const isOurGrant = (grant: unknown): boolean => {
-    const dst = texts(field(grant, "dst"));
-    const ranges = texts(field(grant, "ip")).flatMap(portRanges);
+    const dst = asStrings(getFieldIgnoringCase(grant, "dst"));
+    const ranges = asStrings(getFieldIgnoringCase(grant, "ip")).flatMap(portRanges);
     const isOurPath =
-      isDeepStrictEqual([...texts(field(grant, "src")), ...dst], ours.postgresPath) ||
+      isDeepStrictEqual([...asStrings(getFieldIgnoringCase(grant, "src")), ...dst], ours.postgresPath) ||
       ranges.some((range) => ours.ports.some((port) => overlaps(range, port)));
-    return dst.includes(ours.marker) || (allIn(dst, ours.tags) && isOurPath);
+    return dst.includes(ours.marker) || (isNonEmptySubset(dst, ours.tags) && isOurPath);
   };
   const isOurTest = (test: unknown): boolean => {
     const hosts = ["accept", "allow", "deny"]
-      .flatMap((key) => texts(field(test, key)))
+      .flatMap((key) => asStrings(getFieldIgnoringCase(test, key)))
       .map((target) => target.replace(/:[^:]*$/, ""));
-    const src = String(field(test, "src") ?? field(test, "user"));
+    const src = String(getFieldIgnoringCase(test, "src") ?? getFieldIgnoringCase(test, "user"));
     return (
       hosts.includes(ours.marker) ||
-      allIn(hosts, ours.tags) ||
-      ([...ours.tags, ...Object.keys(ours.groups)].includes(src) && allIn(hosts, [...ours.tags, ...ours.peers]))
+      isNonEmptySubset(hosts, ours.tags) ||
+      ([...ours.tags, ...Object.keys(ours.groups)].includes(src) &&
+        isNonEmptySubset(hosts, [...ours.tags, ...ours.peers]))
     );
   };
-  const groups = entries(field(live, "groups"));
-  const emptyGroups = ours.unlistedGroups.filter((group) => list(groups[group]).length === 0);
+  const groups = asObject(getFieldIgnoringCase(live, "groups"));
+  const emptyGroups = ours.unlistedGroups.filter((group) => asArray(groups[group]).length === 0);
   const own = { grants: ours.grants, tests: ours.tests.filter(({ src }) => !emptyGroups.includes(src)) };
   const merged = (section: "grants" | "tests", isOurs: (entry: unknown) => boolean): unknown[] => [
-    ...list(field(live, section)).filter(
+    ...asArray(getFieldIgnoringCase(live, section)).filter(
       (entry) => !isOurs(entry) && !ours[section].some((it) => isDeepStrictEqual(it, entry)),
     ),
     ...own[section],
   ];
-  const owners = entries(field(live, "tagowners"));
+  const owners = asObject(getFieldIgnoringCase(live, "tagowners"));
   const sharedOwners = ours.sharedTags
     .filter((tag) => tag in owners)
-    .map((tag) => [tag, unique([...texts(owners[tag]), ...ours.clientTags])]);
-  const approvers = field(live, "autoapprovers");
-  const approved = texts(field(approvers, "exitnode"));
+    .map((tag) => [tag, unique([...asStrings(owners[tag]), ...ours.clientTags])]);
+  const approvers = getFieldIgnoringCase(live, "autoapprovers");
+  const approved = asStrings(getFieldIgnoringCase(approvers, "exitnode"));
   const exitNode = [...approved.filter((tag) => !ours.tags.includes(tag)), ...ours.exitNodes];
   const approves = approved.length + ours.exitNodes.length > 0;
   return {
-    ...without(live, ["tagowners", "groups", "grants", "tests", ...(approves ? ["autoapprovers"] : [])]),
-    ...(approves ? { autoApprovers: { ...without(approvers, ["exitnode"]), exitNode } } : {}),
+    ...omitKeys(live, ["tagowners", "groups", "grants", "tests", ...(approves ? ["autoapprovers"] : [])]),
+    ...(approves ? { autoApprovers: { ...omitKeys(approvers, ["exitnode"]), exitNode } } : {}),
     tagOwners: {
-      ...without(owners, [...ours.tags, ours.marker]),
+      ...omitKeys(owners, [...ours.tags, ours.marker]),
       ...ours.tagOwners,
       ...Object.fromEntries(sharedOwners),
     },

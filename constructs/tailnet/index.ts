@@ -79,7 +79,7 @@ export class Tailnet extends Construct {
 
     const policy = this.mergedPolicy(environment);
     this.policy = policy;
-    this.nodes = existingDevices(environment).map((device) => this.tag(environment, device, rules, policy));
+    this.nodes = existingDevices(environment).map((device) => this.tagDevice(environment, device, rules, policy));
 
     // headscale has no API for split DNS, which is set in its own configuration (dns.nameservers.split).
     if (!environment.tailnet.controlServer)
@@ -179,7 +179,12 @@ export class Tailnet extends Construct {
     });
   }
 
-  private tag(environment: TailnetEnvironment, node: ExistingDevice, rules: TailnetPolicy, policy: Acl): DeviceKey {
+  private tagDevice(
+    environment: TailnetEnvironment,
+    node: ExistingDevice,
+    rules: TailnetPolicy,
+    policy: Acl,
+  ): DeviceKey {
     const name = deviceName(environment, node);
     // Read the device at plan time. If the read depended on the policy, the device would be unknown, and its tags would
     // be removed and reapplied. The provider applies the prefix filter itself; headscale cannot filter by name.
@@ -188,7 +193,7 @@ export class Tailnet extends Construct {
       lifecycle: {
         postcondition: [
           {
-            condition: `\${anytrue([for device in ${found("self", name)} : contains(device.addresses, "${node.tailnetAddress}")])}`,
+            condition: `\${anytrue([for device in ${devicesNamed("self", name)} : contains(device.addresses, "${node.tailnetAddress}")])}`,
             errorMessage:
               `The tailnet has no device ${name} with the address ${node.tailnetAddress}, ` +
               `but \${jsonencode({ for device in self.devices : device.name => device.addresses })}. ` +
@@ -198,7 +203,7 @@ export class Tailnet extends Construct {
         ],
       },
     });
-    const device = `${found(`data.tailscale_devices.${devices.friendlyUniqueId}`, name)}[0]`;
+    const device = `${devicesNamed(`data.tailscale_devices.${devices.friendlyUniqueId}`, name)}[0]`;
     const deviceId = `\${${device}.node_id}`;
     const kept = `[for tag in ${tagsOf(device)} : tag if !contains(${JSON.stringify(rules.ownedTags)}, tag)]`;
     const wanted = `distinct(concat(${kept}, ${JSON.stringify(node.tags)}))`;
@@ -249,6 +254,6 @@ function clientOwnsTags(
 }
 
 /** Returns HCL for the devices in a data source that have exactly this name. */
-function found(source: string, name: string): string {
+function devicesNamed(source: string, name: string): string {
   return `[for device in ${source}.devices : device if device.name == "${name}"]`;
 }

@@ -90,7 +90,7 @@ const MERGED_SECTIONS = `["tagowners", "groups", "grants", "tests"]`;
  * Returns HCL that lists a section's live entries as JSON strings, each flagged with whether the platform owns it. They
  * are strings because Terraform compares and concatenates only lists of one type.
  */
-const classified = (section: string, isOurs: string): string =>
+const classifyEntries = (section: string, isOurs: string): string =>
   bind(
     "own",
     `[for entry in ${ours(section)} : jsonencode(entry)]`,
@@ -140,11 +140,11 @@ const IS_OUR_TEST = bind(
 const OUR_TESTS = `[for test in ${ours("tests")} : test
   if !contains(${ours("unlistedGroups")}, test.src) || try(length(${local("sections")}.groups[test.src]), 0) > 0]`;
 
-const APPROVED = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exitnode"] : tag], [])`;
+const APPROVED_EXIT_NODES = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exitnode"] : tag], [])`;
 /**
  * HCL condition: the live or the merged policy approves an exit node. Otherwise no `autoApprovers` section is added.
  */
-const APPROVES = `length(concat(${APPROVED}, ${ours("exitNodes")})) > 0`;
+const HAS_EXIT_NODE_APPROVERS = `length(concat(${APPROVED_EXIT_NODES}, ${ours("exitNodes")})) > 0`;
 
 /**
  * Returns the locals that read the live policy and merge the platform's entries into it. `operatorRuleLocals` checks
@@ -155,20 +155,20 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
     ours: subject,
     live: expression(`jsondecode(${json})`),
     sections: expression(lowerKeys(local("live"))),
-    liveGrants: expression(classified("grants", IS_OUR_GRANT)),
-    liveTests: expression(classified("tests", IS_OUR_TEST)),
+    liveGrants: expression(classifyEntries("grants", IS_OUR_GRANT)),
+    liveTests: expression(classifyEntries("tests", IS_OUR_TEST)),
     grants: expression(mergedSection(local("liveGrants"), ours("grants"))),
     tests: expression(mergedSection(local("liveTests"), OUR_TESTS)),
     exitNodes: expression(
-      `concat([for tag in ${APPROVED} : tag if !contains(${ours("tags")}, tag)], ${ours("exitNodes")})`,
+      `concat([for tag in ${APPROVED_EXIT_NODES} : tag if !contains(${ours("tags")}, tag)], ${ours("exitNodes")})`,
     ),
     merged: expression(`merge(
       {for key, value in ${local("live")} : key => value if !contains(${MERGED_SECTIONS}, lower(key))
-        && !(lower(key) == "autoapprovers" && ${APPROVES})},
+        && !(lower(key) == "autoapprovers" && ${HAS_EXIT_NODE_APPROVERS})},
       {for key, value in { autoApprovers = merge(
         {for key, value in ${mapSection("autoapprovers")} : key => value if lower(key) != "exitnode"},
         { exitNode = ${local("exitNodes")} }
-      ) } : key => value if ${APPROVES}},
+      ) } : key => value if ${HAS_EXIT_NODE_APPROVERS}},
       {
         tagOwners = merge(
           {for tag, owners in ${mapSection("tagowners")} : tag => owners if !contains(concat(${ours("tags")}, [${ours("marker")}]), tag)},

@@ -23,7 +23,7 @@ const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
 const reach: Reach = { sections: local("sections"), addresses: `distinct(flatten(${local("nodes")}[*].addresses))` };
 
-const strings = (...fields: readonly string[]): string =>
+const entryFieldValues = (...fields: readonly string[]): string =>
   `flatten([for key in ${JSON.stringify(fields)} : try([for item in entry[key] : trimspace(item)], [])])`;
 
 /** HCL that normalizes the operator's ACLs and grants to `{text, sources, targets: [{host, ports}]}`. */
@@ -33,8 +33,8 @@ const OPERATOR_RULES = `concat(
     lowerKeys("written"),
     `{
       text = jsonencode(written),
-      sources = ${strings("src", "users")},
-      targets = [for target in ${strings("dst", "ports")} : {
+      sources = ${entryFieldValues("src", "users")},
+      targets = [for target in ${entryFieldValues("dst", "ports")} : {
         host = ${hostOf("target")},
         ports = ${portRanges(`[format("%s:%s", try(coalesce(entry.proto), "*"), reverse(split(":", target))[0])]`)}
       }]
@@ -45,8 +45,8 @@ const OPERATOR_RULES = `concat(
     lowerKeys("jsondecode(grant.text)"),
     `{
       text = grant.text,
-      sources = ${strings("src")},
-      targets = [for target in ${strings("dst")} : { host = target, ports = ${portRanges(strings("ip"))} }]
+      sources = ${entryFieldValues("src")},
+      targets = [for target in ${entryFieldValues("dst")} : { host = target, ports = ${portRanges(entryFieldValues("ip"))} }]
     }`,
   )} if !grant.ours]
 )`;
@@ -55,7 +55,7 @@ const OPERATOR_RULES = `concat(
  * Returns HCL that expands a selector: a group to its members, an operator's tag to its devices' addresses, and a host
  * alias to its address. Any other selector expands to itself.
  */
-const expanded = (name: string): string => `try(
+const expandSelector = (name: string): string => `try(
   [for member in ${local("merged")}.groups[${name}] : lower(member)],
   ${local("carriers")}[${name}],
   [trimsuffix(try(${local("sections")}.hosts[trimprefix(${name}, "host:")], lower(${name})), "/32")]
@@ -69,16 +69,16 @@ const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), tar
  * gain members or be synced from an identity provider.
  */
 const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allowed, source)
-  || ${bind("names", expanded("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
+  || ${bind("names", expandSelector("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
 
-const OPENED = `flatten([for node in ${local("nodes")} : [for target in rule.targets : [
+const WRONGLY_OPENED_PORTS = `flatten([for node in ${local("nodes")} : [for target in rule.targets : [
   for port in [for port in node.ports : port if anytrue([for opened in target.ports : ${overlaps("opened", "port")}])] : {
     node = node.name,
     port = port.low == port.high ? format("%s:%d", port.proto, port.low) : format("%s:%d-%d", port.proto, port.low, port.high)
   } if !${ADMITS_SOURCES}
 ] if ${REACHES_NODE}]])`;
 
-const WIDE_RULES = `[for found in [for rule in ${local("operatorRules")} : { text = rule.text, opened = ${OPENED} }] :
+const OVERLY_PERMISSIVE_RULES = `[for found in [for rule in ${local("operatorRules")} : { text = rule.text, opened = ${WRONGLY_OPENED_PORTS} }] :
   format("%s opens %s on %s", found.text, join(" ", distinct(found.opened[*].port)), join(", ", distinct(found.opened[*].node)))
   if length(found.opened) > 0]`;
 
@@ -86,14 +86,14 @@ const WIDE_RULES = `[for found in [for rule in ${local("operatorRules")} : { tex
  * HCL for the logins of the users who own the nodes that are still untagged. headscale writes a login without a domain
  * as "name@".
  */
-const OWNERS = `flatten(${local("nodes")}[*].owners)`;
+const NODE_OWNER_LOGINS = `flatten(${local("nodes")}[*].owners)`;
 
-const LAPSING_RULES = `[for rule in concat(
+const RULES_AFFECTED_BY_TAGGING = `[for rule in concat(
   [for rule in ${local("operatorRules")} : { text = rule.text, names = concat(rule.sources, [for target in rule.targets : target.host]) }],
-  [for written in ${listSection("ssh")} : { text = jsonencode(written), names = ${bind("entry", lowerKeys("written"), strings("dst"))} }]
-) : rule.text if length(${OWNERS}) > 0 && anytrue([for selector in rule.names :
+  [for written in ${listSection("ssh")} : { text = jsonencode(written), names = ${bind("entry", lowerKeys("written"), entryFieldValues("dst"))} }]
+) : rule.text if length(${NODE_OWNER_LOGINS}) > 0 && anytrue([for selector in rule.names :
   contains(["autogroup:member", "autogroup:members", "autogroup:self", "autogroup:admin", "autogroup:owner"], selector)
-  || anytrue([for name in ${expanded("selector")} : contains(${OWNERS}, trimsuffix(name, "@"))])
+  || anytrue([for name in ${expandSelector("selector")} : contains(${NODE_OWNER_LOGINS}, trimsuffix(name, "@"))])
 ])]`;
 
 /**
@@ -104,11 +104,13 @@ const LAPSING_RULES = `[for rule in concat(
 export function operatorRuleLocals(environment: TailnetEnvironment, devices: string): Locals {
   const { witness } = environment;
   const nodes = guardedNodes(environment, tailnetPolicy(environment)).map(({ name, address, tags, ports }) => {
-    const isIt = address
+    const matchesNode = address
       ? `contains(device.addresses, "${address}")`
       : `contains(${tagsOf("device")}, "${tailnetTags(environment).witness}")`;
     const ofDevice = (value: string, known: readonly string[] = []): string =>
-      expression(`distinct(flatten([${JSON.stringify(known)}, [for device in ${devices} : ${value} if ${isIt}]]))`);
+      expression(
+        `distinct(flatten([${JSON.stringify(known)}, [for device in ${devices} : ${value} if ${matchesNode}]]))`,
+      );
     const taggedByUs = name !== witness.name || witness.tailnetName !== undefined;
     return {
       name,
@@ -130,8 +132,8 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
       if !contains(concat(${ours("tags")}, ${ours("sharedTags")}, ${ours("peers")}), tag)}`),
     ipSets: expression(nodesOfSets(reach)),
     operatorRules: expression(OPERATOR_RULES),
-    wideRules: expression(WIDE_RULES),
-    lapsingRules: expression(LAPSING_RULES),
+    wideRules: expression(OVERLY_PERMISSIVE_RULES),
+    lapsingRules: expression(RULES_AFFECTED_BY_TAGGING),
   };
 }
 
@@ -140,7 +142,7 @@ export function tagsOf(device: string): string {
   return `try([for tag in ${device}.tags : tag], [])`;
 }
 
-const lines = (rules: string): string => expression(`join("\\n", formatlist("  %s", ${rules}))`);
+const indentedLines = (rules: string): string => expression(`join("\\n", formatlist("  %s", ${rules}))`);
 
 /**
  * Returns error message lines that suggest grants to replace an allow-all rule without disconnecting running services.
@@ -173,7 +175,7 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
       condition: expression(`length(${local("wideRules")}) == 0`),
       errorMessage: [
         "The tailnet's policy has rules that open the platform's ports to sources that the platform does not admit:",
-        lines(local("wideRules")),
+        indentedLines(local("wideRules")),
         "Rules only add access, so the platform's own grants cannot close these ports.",
         "Fix: in the admin console (Access controls), take the listed ports or the nodes out of each rule. " +
           "Rules for other ports may stay. To admit a person, list them in tailnet.operators or tailnet.userGroupMembers.",
@@ -194,7 +196,7 @@ export function lapsingRulesWarning(environment: TailnetEnvironment): { conditio
     error_message: [
       `Tagging removes the user identity of ${expression(`join(", ", [for node in ${local("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
         "These rules stay and still apply to the user's other devices, but no longer match those machines by user, as source or destination:",
-      lines(local("lapsingRules")),
+      indentedLines(local("lapsingRules")),
       "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their address or tag.",
       "Fix: add one for each such service, for example:",
       `  ${JSON.stringify({ src: [tailnet.operators[0]], dst: [nodes[0].tailnetAddress], ip: ["tcp:8080"] })}`,

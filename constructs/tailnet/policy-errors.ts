@@ -8,7 +8,13 @@ import { needsMarker, type AccessGrant, type AccessTest, type TailnetPolicy } fr
 export { mayReach };
 
 /** Selectors that match an unbounded set of devices. */
-const UNBOUNDED = new Set(["*", "autogroup:internet", "autogroup:shared", "autogroup:danger-all", "autogroup:tagged"]);
+const UNBOUNDED_SELECTORS = new Set([
+  "*",
+  "autogroup:internet",
+  "autogroup:shared",
+  "autogroup:danger-all",
+  "autogroup:tagged",
+]);
 
 /** Returns all errors in a policy. An empty list means that it can be deployed. */
 export function policyErrors(policy: TailnetPolicy): string[] {
@@ -22,26 +28,26 @@ export function policyErrors(policy: TailnetPolicy): string[] {
     : [
         ...policy.tests.flatMap((test) => expectationErrors(test, policy)),
         ...untestedGrants(policy),
-        ...sharedMembers(policy),
+        ...sharedMemberErrors(policy),
       ];
 }
 
 function grantErrors(grant: AccessGrant, policy: TailnetPolicy): string[] {
   const { tagOwners } = policy;
   const name = `tailnet grant ${grant.src.join(", ")} -> ${grant.dst.join(", ")} ("${grant.purpose}")`;
-  const leaves = grant.via !== undefined && grant.via.length > 0;
+  const usesExitNode = grant.via !== undefined && grant.via.length > 0;
   const errors = [
     ...grant.src
       .filter(isUnbounded)
       .map((src) => `${name} has source ${src}: it would admit devices outside the platform; name a group or a tag`),
     ...grant.dst
-      .filter((dst) => isUnbounded(dst) && !(leaves && dst === "autogroup:internet"))
+      .filter((dst) => isUnbounded(dst) && !(usesExitNode && dst === "autogroup:internet"))
       .map(
         (dst) =>
           `${name} has destination ${dst}: it would open more than the platform's nodes; name a tag (autogroup:internet only through an exit node)`,
       ),
     ...grant.ip
-      .filter((entry) => !CONNECTION.test(entry) && !(leaves && entry === "*"))
+      .filter((entry) => !CONNECTION.test(entry) && !(usesExitNode && entry === "*"))
       .map(
         (entry) =>
           `${name} admits "${entry}": more than the path needs; write protocol and port, for example "tcp:4647"`,
@@ -57,7 +63,7 @@ function grantErrors(grant: AccessGrant, policy: TailnetPolicy): string[] {
 }
 
 function isUnbounded(selector: string): boolean {
-  return UNBOUNDED.has(selector) || selector.includes("/");
+  return UNBOUNDED_SELECTORS.has(selector) || selector.includes("/");
 }
 
 function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, policy: TailnetPolicy): string[] {
@@ -85,13 +91,16 @@ function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, policy: 
 }
 
 function expectationErrors(test: AccessTest, policy: TailnetPolicy): string[] {
-  const asked = (target: string): { tag: string; port: number } => ({ tag: hostOf(target), port: portOf(target) });
+  const parseTarget = (target: string): { tag: string; port: number } => ({
+    tag: hostOf(target),
+    port: portOf(target),
+  });
   const missing = (test.accept ?? []).filter((target) => {
-    const { tag, port } = asked(target);
+    const { tag, port } = parseTarget(target);
     return !mayReach(policy, test.src, tag, test.proto, port);
   });
   const open = (test.deny ?? []).flatMap((target) => {
-    const { tag, port } = asked(target);
+    const { tag, port } = parseTarget(target);
     const through = namesOfDevices(policy, tag).find(({ way }) => mayReach(policy, test.src, way, test.proto, port));
     return through ? [{ target, through }] : [];
   });
@@ -140,7 +149,7 @@ function untestedGrants({ grants, tests }: TailnetPolicy): string[] {
  * Returns an error for each user who is in two groups. Such a user has the access of both, so one group's deny tests
  * would fail.
  */
-function sharedMembers({ groups }: TailnetPolicy): string[] {
+function sharedMemberErrors({ groups }: TailnetPolicy): string[] {
   const entries = Object.entries(groups);
   return entries.flatMap(([group, members], i) =>
     entries

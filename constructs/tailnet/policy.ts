@@ -167,7 +167,7 @@ export function renderedPolicy(policy: TailnetPolicy): RenderedPolicy {
     !grant.via && needsMarker(policy, [...grant.src, ...grant.dst]) ? { ...grant, dst: [...grant.dst, marker] } : grant,
   );
   const tests = policy.tests
-    .flatMap((test) => whoeverOwnsTheDevices(policy, test))
+    .flatMap((test) => dropOwnerDependentDenials(policy, test))
     .map((test) =>
       needsMarker(policy, [test.src, ...[...(test.accept ?? []), ...(test.deny ?? [])].map(hostOf)])
         ? { ...test, deny: [...(test.deny ?? []), `${marker}:${MARKER_PORT}`] }
@@ -190,7 +190,7 @@ export function needsMarker({ sharedTags }: Pick<TailnetPolicy, "sharedTags">, n
  * access by address may be that user's device, such as the operator's laptop as the legacy host. The denial would then
  * make Tailscale reject the entire policy, so it is checked only at synth.
  */
-function whoeverOwnsTheDevices(policy: TailnetPolicy, test: AccessTest): AccessTest[] {
+function dropOwnerDependentDenials(policy: TailnetPolicy, test: AccessTest): AccessTest[] {
   if (test.src.startsWith("tag:") || isAddress(test.src) || !test.deny) return [test];
   const addresses = unique(policy.grants.flatMap(({ src }) => src.filter(isAddress)));
   const deny = test.deny.filter(

@@ -78,11 +78,11 @@ export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPol
       .flatMap(({ src, ip }) => ip.flatMap(portRanges).map((range) => ({ ...range, allowed: src.flatMap(namesOf) })));
     // A Consul client agent also listens on the HTTP port, but only for the tasks on its own node.
     const agent = { proto: "tcp", low: CLUSTER_PORTS.consulHttp, high: CLUSTER_PORTS.consulHttp, allowed: [] };
-    return { ...node, ports: disjoint([...opened, agent]) };
+    return { ...node, ports: splitIntoDisjointRanges([...opened, agent]) };
   });
 }
 
-function disjoint(ranges: GuardedNode["ports"]): GuardedNode["ports"] {
+function splitIntoDisjointRanges(ranges: GuardedNode["ports"]): GuardedNode["ports"] {
   return PROTOCOLS.flatMap((proto) => {
     const own = ranges.filter((range) => range.proto === proto);
     const edges = unique(own.flatMap(({ low, high }) => [low, high + 1])).sort((a, b) => a - b);

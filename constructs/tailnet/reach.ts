@@ -11,17 +11,18 @@ export interface Reach {
 }
 
 /** Nesting depth to which IP sets are resolved, since HCL has no recursion. Tailscale itself rejects cycles. */
-const DEPTH = 5;
+const MAX_IP_SET_DEPTH = 5;
 
 /** Returns HCL that converts an IPv4 address to a number. */
-const numeric = (address: string): string => `sum([for i, octet in split(".", ${address}) : octet * pow(256, 3 - i)])`;
+const ipv4ToNumber = (address: string): string =>
+  `sum([for i, octet in split(".", ${address}) : octet * pow(256, 3 - i)])`;
 
 /** Returns HCL that tests whether a destination contains an address. `sets` is the result of {@link nodesOfSets}. */
 export function holds(target: string, address: string, sets: string, { sections }: Reach): string {
   return `anytrue([for range in [try(${sections}.hosts[trimprefix(${target}, "host:")], ${target})] : try(
     contains(${sets}[range], ${address}),
     cidrhost(format("%s/%s", ${address}, split("/", range)[1]), 0) == cidrhost(range, 0),
-    ${numeric(`split("-", range)[0]`)} <= ${numeric(address)} && ${numeric(address)} <= ${numeric(`split("-", range)[1]`)},
+    ${ipv4ToNumber(`split("-", range)[0]`)} <= ${ipv4ToNumber(address)} && ${ipv4ToNumber(address)} <= ${ipv4ToNumber(`split("-", range)[1]`)},
     range == ${address}
   )])`;
 }
@@ -38,10 +39,10 @@ export function nodesOfSets(reach: Reach): string {
   ]}`;
   // If the result still changes at the last level, the sets are nested deeper, and every set is assumed to contain all
   // nodes.
-  const settled = `{for name, held in sets${DEPTH} : name => [
-    for address in ${reach.addresses} : address if contains(held, address) || jsonencode(sets${DEPTH}) != jsonencode(sets${DEPTH - 1})
+  const settled = `{for name, held in sets${MAX_IP_SET_DEPTH} : name => [
+    for address in ${reach.addresses} : address if contains(held, address) || jsonencode(sets${MAX_IP_SET_DEPTH}) != jsonencode(sets${MAX_IP_SET_DEPTH - 1})
   ]}`;
-  const levels = Array.from({ length: DEPTH }, (_, level) => level);
+  const levels = Array.from({ length: MAX_IP_SET_DEPTH }, (_, level) => level);
   const nested = levels.reduceRight(
     (inner, level) => `[for sets${level + 1} in [${next(`sets${level}`)}] : ${inner}]`,
     settled,

@@ -13,7 +13,7 @@ import type { Environment } from "../../environments/schema";
  * Maximum length of the hostname before its timestamp. A device name is limited to 63 characters, and an auth key's
  * description to 50.
  */
-const LONGEST_PREFIX = 35;
+const MAX_HOSTNAME_PREFIX_LENGTH = 35;
 
 export class WitnessName extends Construct {
   /** The hostname, as a Terraform expression that is known at plan time. */
@@ -27,7 +27,7 @@ export class WitnessName extends Construct {
   constructor(scope: Construct, id: string, environment: Pick<Environment, "name" | "witness">) {
     super(scope, id);
     const { witness } = environment;
-    const prefix = witness.name.slice(0, LONGEST_PREFIX);
+    const prefix = witness.name.slice(0, MAX_HOSTNAME_PREFIX_LENGTH);
     const machines = new DataVultrInstances(this, "machines", {
       filter: [
         { name: "label", values: [witness.name] },

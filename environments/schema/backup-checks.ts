@@ -8,19 +8,19 @@ import type { Finding } from "./cross-checks";
 /** With a shorter interval, a backup would still be running when the next one starts. */
 const SHORTEST_INTERVAL = Duration.minutes(5);
 /** Time allowed for the run that follows a failed run. The steps after its copy may take as long as one interval. */
-const RUN = Duration.minutes(10);
+const RETRY_RUN_ALLOWANCE = Duration.minutes(10);
 /**
  * RPO for losing the data node while no stream is running. It must cover one interval plus the time that a run needs to
  * store its copy.
  */
-const MOST_LOST = Duration.minutes(15);
-const STORED_AFTER = Duration.minutes(5);
+const DATA_NODE_RPO = Duration.minutes(15);
+const TIME_TO_STORE_RUN = Duration.minutes(5);
 /** Two WAL segments: with less, every switch to a new segment could break the chain. */
 const SMALLEST_SLOT_WAL = Size.mebibytes(32);
 /** Lower limit for `maxLag`. The stream's status may be one report old, and one more report may fail. */
 const SHORTEST_LAG = Duration.seconds(3 * STREAM_REPORT_SECONDS);
 const DAY = Duration.days(1);
-const AT = "dataPlane.backup";
+const BACKUP_FIELD_PATH = "dataPlane.backup";
 
 export function backupFindings({
   dataPlane: { backup },
@@ -31,24 +31,24 @@ export function backupFindings({
   const findings: Finding[] = [...intervalFindings(backup), ...streamFindings(backup)];
   if (backup.objectRetention.milliseconds === 0 || backup.objectRetention.milliseconds % DAY.milliseconds !== 0)
     findings.push({
-      path: `${AT}.objectRetention`,
+      path: `${BACKUP_FIELD_PATH}.objectRetention`,
       message: `${backup.objectRetention} is not a whole number of days, which MinIO requires`,
       example: "30d",
     });
   if (backup.interval.isLongerThan(backup.checkEvery))
     findings.push({
-      path: `${AT}.checkEvery`,
+      path: `${BACKUP_FIELD_PATH}.checkEvery`,
       message: `${backup.checkEvery} is shorter than the interval ${backup.interval}: the check is part of a run`,
       example: "24h",
     });
   if (clusterSnapshots.vault?.permitted && !vault)
     findings.push({
-      path: `${AT}.clusterSnapshots.vault`,
+      path: `${BACKUP_FIELD_PATH}.clusterSnapshots.vault`,
       message: "enables Vault snapshots, but the environment has no vault section; remove it",
     });
   if (clusterSnapshots.vault?.permitted && vault) {
     const { authority } = clusterSnapshots.vault;
-    const path = `${AT}.clusterSnapshots.vault.authority`;
+    const path = `${BACKUP_FIELD_PATH}.clusterSnapshots.vault.authority`;
     if (authority && "file" in authority && !lab)
       findings.push({
         path: `${path}.file`,
@@ -71,25 +71,25 @@ function streamFindings({
   const findings: Finding[] = [];
   if (interval.isLongerThan(baseEvery))
     findings.push({
-      path: `${AT}.baseEvery`,
+      path: `${BACKUP_FIELD_PATH}.baseEvery`,
       message: `${baseEvery} is shorter than the interval ${interval}: a base backup is part of a run`,
       example: "24h",
     });
   if (baseEvery.isLongerThan(keepWal))
     findings.push({
-      path: `${AT}.keepWal`,
+      path: `${BACKUP_FIELD_PATH}.keepWal`,
       message: `${keepWal} is shorter than baseEvery ${baseEvery}: a restore needs all WAL since its base backup`,
       example: baseEvery.toString(),
     });
   if (maxSlotWal.bytes < SMALLEST_SLOT_WAL.bytes)
     findings.push({
-      path: `${AT}.maxSlotWal`,
+      path: `${BACKUP_FIELD_PATH}.maxSlotWal`,
       message: `${maxSlotWal} is less than two WAL segments (${SMALLEST_SLOT_WAL}): the WAL chain would break with a healthy receiver`,
       example: "4GiB",
     });
   if (SHORTEST_LAG.isLongerThan(maxLag))
     findings.push({
-      path: `${AT}.maxLag`,
+      path: `${BACKUP_FIELD_PATH}.maxLag`,
       message: `${maxLag} is shorter than ${SHORTEST_LAG}: the stream reports every ${STREAM_REPORT_SECONDS} s, so one late report would trigger an alert`,
       example: "2m",
     });
@@ -100,7 +100,7 @@ function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPl
   if (SHORTEST_INTERVAL.isLongerThan(interval))
     return [
       {
-        path: `${AT}.interval`,
+        path: `${BACKUP_FIELD_PATH}.interval`,
         message: `${interval} is shorter than ${SHORTEST_INTERVAL}: backups would overlap`,
         example: "10m",
       },
@@ -108,29 +108,29 @@ function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPl
   try {
     cronEvery(interval);
   } catch (error) {
-    return [{ path: `${AT}.interval`, message: (error as Error).message, example: "10m" }];
+    return [{ path: `${BACKUP_FIELD_PATH}.interval`, message: (error as Error).message, example: "10m" }];
   }
   const findings: Finding[] = [];
   const needed = Math.ceil(DAY.milliseconds / interval.milliseconds);
   if (keepLast < needed)
     findings.push({
-      path: `${AT}.keepLast`,
+      path: `${BACKUP_FIELD_PATH}.keepLast`,
       message:
         `is ${keepLast}, which at one every ${interval} covers less than a day, after which the daily backups take over: ` +
         `an error noticed in the evening could not be rolled back to the morning; keep at least ${needed}`,
       example: needed,
     });
-  if (interval.plus(STORED_AFTER).isLongerThan(MOST_LOST))
+  if (interval.plus(TIME_TO_STORE_RUN).isLongerThan(DATA_NODE_RPO))
     findings.push({
-      path: `${AT}.interval`,
-      message: `${interval} plus up to ${STORED_AFTER} to store a run exceeds the RPO of ${MOST_LOST} for losing the data node`,
+      path: `${BACKUP_FIELD_PATH}.interval`,
+      message: `${interval} plus up to ${TIME_TO_STORE_RUN} to store a run exceeds the RPO of ${DATA_NODE_RPO} for losing the data node`,
       example: "10m",
     });
-  const run = interval.isLongerThan(RUN) ? interval : RUN;
+  const run = interval.isLongerThan(RETRY_RUN_ALLOWANCE) ? interval : RETRY_RUN_ALLOWANCE;
   const soonest = interval.times(2).plus(run);
   if (soonest.isLongerThan(lateAfter))
     findings.push({
-      path: `${AT}.lateAfter`,
+      path: `${BACKUP_FIELD_PATH}.lateAfter`,
       message: `${lateAfter} is shorter than twice the interval ${interval} plus ${run} for a run: a single failed run would trigger an alert`,
       example: soonest.toString(),
     });

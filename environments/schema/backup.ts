@@ -4,7 +4,7 @@ import { parseS3Repository } from "../../contracts/s3-repository";
 import { authoritySchema } from "./authority";
 import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fields";
 
-const refused = (reason: string) =>
+const disabledSnapshotSchema = (reason: string) =>
   z.strictObject({
     permitted: z.literal(false),
     /** Why the snapshot is not permitted. */
@@ -72,7 +72,7 @@ export const backupSchema = z.strictObject({
          */
         permitted: z.literal(true),
       }),
-      refused("its snapshot needs a token that could do anything"),
+      disabledSnapshotSchema("its snapshot needs a token that could do anything"),
     ]),
     /** Vault snapshots, for integrated storage only. If omitted, none is taken. */
     vault: z
@@ -83,7 +83,7 @@ export const backupSchema = z.strictObject({
           /** CA certificate of Vault (`file` only in a lab). Omit it for a public CA. */
           authority: authoritySchema.optional(),
         }),
-        refused("Vault's storage is Consul's"),
+        disabledSnapshotSchema("Vault's storage is Consul's"),
       ])
       .optional(),
   }),

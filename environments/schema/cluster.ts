@@ -19,7 +19,7 @@ import {
 } from "./fields";
 
 /** Returns the schema of a program that is installed on the nodes at an exact version. */
-const program = (name: string, version: string) =>
+const programVersionSchema = (name: string, version: string) =>
   z.strictObject({
     /** Exact version to install. */
     version: semver(version),
@@ -30,8 +30,8 @@ const program = (name: string, version: string) =>
   });
 
 export const versionsSchema = z.strictObject({
-  nomad: program("nomad", "2.0.5"),
-  consul: program("consul", "1.21.4"),
+  nomad: programVersionSchema("nomad", "2.0.5"),
+  consul: programVersionSchema("consul", "1.21.4"),
   /** Tailscale package version for a witness that Vultr creates. */
   tailscale: semver("1.90.6"),
 });

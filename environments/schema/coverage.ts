@@ -10,10 +10,10 @@ const interval = (example: string) =>
     example,
   );
 
-const silenceOf = (feed: Feed) => duration(FEED_RECORDS[feed].silence).prefault(FEED_RECORDS[feed].silence);
-const silence = Object.fromEntries(FEED_NAMES.map((feed) => [feed, silenceOf(feed)])) as Record<
+const maxSilenceSchema = (feed: Feed) => duration(FEED_RECORDS[feed].silence).prefault(FEED_RECORDS[feed].silence);
+const maxSilenceFields = Object.fromEntries(FEED_NAMES.map((feed) => [feed, maxSilenceSchema(feed)])) as Record<
   Feed,
-  ReturnType<typeof silenceOf>
+  ReturnType<typeof maxSilenceSchema>
 >;
 
 export const coverageSchema = z.strictObject({
@@ -30,5 +30,5 @@ export const coverageSchema = z.strictObject({
   /** Window checked for feeds that cannot be backfilled. The worker must have run during it. */
   live: duration("15m"),
   /** Longest allowed gap in `<key>`, including the time since its last row. */
-  maxSilence: z.strictObject(silence),
+  maxSilence: z.strictObject(maxSilenceFields),
 });

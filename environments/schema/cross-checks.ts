@@ -12,9 +12,9 @@ import { dataMoveFindings } from "./data-move-checks";
 import { singletonFindings } from "../singleton/inequalities";
 import { backupFindings } from "./backup-checks";
 import { coverageFindings } from "./coverage-checks";
-import { inTailnet } from "./fields";
+import { isTailnetAddress } from "./fields";
 import { adoptionFindings, existingAgentFindings } from "./layout-checks";
-import { learningFindings, storeFindings, tuningFindings } from "./tuning-checks";
+import { learningPairFindings, storeSwitchFindings, tuningFindings } from "./tuning-checks";
 
 export interface Finding {
   readonly path: string;
@@ -61,9 +61,9 @@ const CHECKS: readonly CrossCheck[] = [
         example: { gold: ["XAUTUSDT"], crypto: ["BTC-USDT"] },
       })),
   },
-  { needs: ["markets", "tuning"], check: learningFindings },
+  { needs: ["markets", "tuning"], check: learningPairFindings },
   { needs: ["tuning"], check: tuningFindings },
-  { needs: ["tuning"], check: storeFindings },
+  { needs: ["tuning"], check: storeSwitchFindings },
   {
     needs: ["nodes", "witness"],
     check: ({ nodes, witness }) => {
@@ -114,21 +114,27 @@ const CHECKS: readonly CrossCheck[] = [
     needs: ["protect", "vultr", "tailnet", "lab"],
     check: ({ protect, vultr, tailnet, lab }) => {
       if (!lab) return [];
-      const say = (path: string, message: string) => [{ path, message, example: false }];
+      const reportMustBeFalse = (path: string, message: string) => [{ path, message, example: false }];
       return [
         ...(protect
-          ? say("protect", "is true in a lab: `gvfx lab down` could not destroy its resources; set it to false")
+          ? reportMustBeFalse(
+              "protect",
+              "is true in a lab: `gvfx lab down` could not destroy its resources; set it to false",
+            )
           : []),
         ...(vultr.enabled
-          ? say("vultr.enabled", "is true in a lab, whose witness is a container; set it to false, with the reason")
+          ? reportMustBeFalse(
+              "vultr.enabled",
+              "is true in a lab, whose witness is a container; set it to false, with the reason",
+            )
           : []),
         ...(tailnet.enabled && !lab.tailnet
-          ? say(
+          ? reportMustBeFalse(
               "tailnet.enabled",
               "is true in a lab, which uses a Docker network; set it to false, with the reason, or give the lab a tailnet (lab.tailnet)",
             )
           : []),
-        ...(inTailnet(lab.network.subnet) === (lab.tailnet === undefined)
+        ...(isTailnetAddress(lab.network.subnet) === (lab.tailnet === undefined)
           ? []
           : [
               {
@@ -446,8 +452,8 @@ const CHECKS: readonly CrossCheck[] = [
 ];
 
 /** Runs every cross-check whose required sections are valid, and returns the findings. */
-export function crossFindings(env: Partial<Environment>, unsound: ReadonlySet<string>): Finding[] {
-  return CHECKS.filter(({ needs }) => needs.every((section) => !unsound.has(section))).flatMap(({ check }) =>
+export function runCrossChecks(env: Partial<Environment>, invalidSections: ReadonlySet<string>): Finding[] {
+  return CHECKS.filter(({ needs }) => needs.every((section) => !invalidSections.has(section))).flatMap(({ check }) =>
     check(env as Environment),
   );
 }

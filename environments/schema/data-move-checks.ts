@@ -7,7 +7,7 @@ import type { Finding } from "./cross-checks";
  * Time that a worker under the lease needs after its grace period, for the kill and two Consul requests. With a 20 s
  * grace period, a stop takes up to 27 s (docs/guides/legacy-lease.md).
  */
-const AFTER_GRACE = Duration.seconds(7);
+const STOP_TIME_AFTER_GRACE = Duration.seconds(7);
 
 export function dataMoveFindings({ dataMove, lease, lab }: Pick<Environment, "dataMove" | "lease" | "lab">): Finding[] {
   const findings: Finding[] = [];
@@ -18,11 +18,11 @@ export function dataMoveFindings({ dataMove, lease, lab }: Pick<Environment, "da
         "is \"folder\" outside a lab: the platform's Convex would get this repository's doubles of the app's functions; name the app's repository and the commit that runs on the legacy host",
       example: "repository",
     });
-  const needed = lease.stopGrace.plus(AFTER_GRACE);
+  const needed = lease.stopGrace.plus(STOP_TIME_AFTER_GRACE);
   if (needed.isLongerThan(dataMove.stopGrace))
     findings.push({
       path: "dataMove.stopGrace",
-      message: `${dataMove.stopGrace} is shorter than the time that a worker under the lease may need to exit (lease.stopGrace ${lease.stopGrace} and ${AFTER_GRACE} for its last requests): it would be killed, and the lease would be free only after its TTL and lock-delay`,
+      message: `${dataMove.stopGrace} is shorter than the time that a worker under the lease may need to exit (lease.stopGrace ${lease.stopGrace} and ${STOP_TIME_AFTER_GRACE} for its last requests): it would be killed, and the lease would be free only after its TTL and lock-delay`,
       example: "40s",
     });
   return findings;

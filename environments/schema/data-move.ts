@@ -5,7 +5,7 @@ import * as z from "zod";
 import { duration, label, nonEmpty, portNumber, size, url, withExample } from "./fields";
 
 /** Returns the schema of a path that must stay inside the checkout, so that no file outside it is ever rewritten. */
-const inCheckout = (example: string) =>
+const checkoutPathSchema = (example: string) =>
   withExample(
     z.string().regex(/^(?!\/)(?!.*(^|\/)\.\.(\/|$)).+$/, "must be a path inside the checkout, without .."),
     example,
@@ -33,7 +33,7 @@ export const dataMoveSchema = z.strictObject({
       z.strictObject({
         from: z.literal("folder"),
         /** Directory in this repository. */
-        folder: inCheckout("lab/convex-app"),
+        folder: checkoutPathSchema("lab/convex-app"),
       }),
     ])
     .optional(),
@@ -43,7 +43,7 @@ export const dataMoveSchema = z.strictObject({
    */
   convexUrl: url("http://gvfx-convex.service.consul:3210"),
   /** Files in the legacy checkout that may set `CONVEX_URL`, highest precedence first. */
-  envFiles: withExample(z.array(inCheckout("backend/.env")).min(1), ["backend/.env", ".env.local"]),
+  envFiles: withExample(z.array(checkoutPathSchema("backend/.env")).min(1), ["backend/.env", ".env.local"]),
   /** Free disk space required for exports, both on the operator's machine and on the legacy host. */
   room: size("20GiB"),
   /** Timeout for open orders to settle once the kill switch is on. Nothing is stopped before then. */

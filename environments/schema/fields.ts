@@ -10,7 +10,7 @@ export function withExample<T extends z.ZodType>(schema: T, example: unknown): T
   return schema.meta({ ...schema.meta(), example }) as T;
 }
 
-function parsed<T>(parse: (text: string) => T, example: string): z.ZodType<T, string> {
+function parsedStringSchema<T>(parse: (text: string) => T, example: string): z.ZodType<T, string> {
   const schema = z.string().transform((text, ctx) => {
     try {
       return parse(text);
@@ -22,8 +22,8 @@ function parsed<T>(parse: (text: string) => T, example: string): z.ZodType<T, st
   return withExample(schema, example) as unknown as z.ZodType<T, string>;
 }
 
-export const duration = (example = "30s") => parsed(Duration.parse, example);
-export const size = (example = "512MiB") => parsed(Size.parse, example);
+export const duration = (example = "30s") => parsedStringSchema(Duration.parse, example);
+export const size = (example = "512MiB") => parsedStringSchema(Size.parse, example);
 
 export const portNumber = (example: number) =>
   withExample(
@@ -89,7 +89,7 @@ export const consulDatacenter = (example: string): z.ZodString =>
  * Returns whether an address is in the tailnet range, 100.64.0.0/10.
  * @param address IPv4, with or without a prefix length
  */
-export function inTailnet(address: string): boolean {
+export function isTailnetAddress(address: string): boolean {
   const [a, b] = address.split(".").map(Number);
   return a === 100 && b >= 64 && b <= 127;
 }
@@ -100,7 +100,7 @@ export const tailnetAddress = (example: string) =>
     z
       .ipv4()
       .refine(
-        inTailnet,
+        isTailnetAddress,
         "must be a tailnet address, inside 100.64.0.0/10: anything else would be published outside the tailnet",
       ),
     example,
@@ -124,7 +124,7 @@ export const encryptedUrl = (example: string) =>
     z
       .url({ protocol: /^https?$/ })
       .refine(
-        (text) => text.startsWith("https:") || !URL.canParse(text) || inTailnet(new URL(text).hostname),
+        (text) => text.startsWith("https:") || !URL.canParse(text) || isTailnetAddress(new URL(text).hostname),
         "must be https, or http to a tailnet address: requests to it carry a token",
       ),
     example,

@@ -20,7 +20,7 @@ const metricsImages = {
   postgresExporter: officialImage(METRICS_IMAGES.postgresExporter),
 };
 
-const sources = (example: string) =>
+const imageSourcesSchema = (example: string) =>
   z.strictObject({
     ...(Object.fromEntries(IMAGE_ROLES.map((role) => [role, image(example)])) as Record<
       ImageRole,
@@ -76,7 +76,7 @@ export const labSchema = z.strictObject({
     })
     .optional(),
   /** Image pushed to the lab registry for `<key>`. */
-  sources: sources("postgres:17-bookworm"),
+  sources: imageSourcesSchema("postgres:17-bookworm"),
   exchange: z.strictObject({
     /** Address of the exchange and alert receiver doubles. */
     tailnetAddress: tailnetAddress("100.127.0.51"),

@@ -1,7 +1,7 @@
 /** Default commands for the legacy host. They run in its checkout, on macOS and Linux, and need no service manager. */
 import { quoted } from "../../contracts/shell";
 
-const DAEMONIZE = "scripts/daemonize-backend.sh";
+const DAEMONIZE_SCRIPT = "scripts/daemonize-backend.sh";
 
 export const LEGACY_PID_FILES = {
   api: ".pids/backend-api.pid",
@@ -10,31 +10,31 @@ export const LEGACY_PID_FILES = {
 };
 
 /** Joins lines into a `bash -c` command. The login shell may be zsh or fish, but backend/.env is written for bash. */
-const inBash = (...lines: readonly string[]): string => `bash -c ${quoted(lines.join("; "))}`;
+const bashCommand = (...lines: readonly string[]): string => `bash -c ${quoted(lines.join("; "))}`;
 
 /** Replaces nohup, which fails on macOS in a session that launchd did not set up. */
 const IGNORE_HANGUP = 'trap "" HUP';
 
 /** Returns shell code that exports one variable from an env file, if the file sets it. */
-const exportFrom = (file: string, key: string): string =>
+const exportFromEnvFile = (file: string, key: string): string =>
   `value=$(unset ${key}; . ./${file} >/dev/null 2>&1; printf %s "$${key}"); [ -z "$value" ] || export ${key}="$value"`;
 
 /**
  * Shell code that starts the worker under the lease if the app's own start script does (docs/guides/legacy-lease.md).
  */
-const KEEP_LEASE = `if grep -qs worker-lease.mjs ${DAEMONIZE}; then set -- bun ~/worker-lease/worker-lease.mjs ~/worker-lease/settings.json --; fi`;
+const WRAP_IN_LEASE_IF_CONFIGURED = `if grep -qs worker-lease.mjs ${DAEMONIZE_SCRIPT}; then set -- bun ~/worker-lease/worker-lease.mjs ~/worker-lease/settings.json --; fi`;
 
 /**
  * Returns a command that starts a backend process unless it is already running. It uses the same PID file and log as
  * the app's own script.
  * @param wrap shell lines that may set "$@" to a wrapper program
  */
-const startBackend = (entry: string, pidFile: string, log: string, ...wrap: readonly string[]): string =>
-  inBash(
+const startBackendCommand = (entry: string, pidFile: string, log: string, ...wrap: readonly string[]): string =>
+  bashCommand(
     `if kill -0 "$(cat ${pidFile} 2>/dev/null)" 2>/dev/null; then exit 0; fi`,
     "command -v bun >/dev/null || { echo bun is not on the PATH of the login shell >&2; exit 1; }",
     // Bun would load .env.local itself, but the gates can inspect only the variables that a process starts with.
-    exportFrom(".env.local", "CONVEX_URL"),
+    exportFromEnvFile(".env.local", "CONVEX_URL"),
     "if [ -f backend/.env ]; then set -a; . backend/.env; set +a; fi",
     "mkdir -p .pids",
     ...wrap,
@@ -49,15 +49,20 @@ export function legacyCommands(frontendPort: number): Record<CommandName | Proce
   const listeners = `lsof -t -iTCP:${frontendPort} -sTCP:LISTEN`;
   const compose = "deploy/local/convex-selfhost";
   return {
-    start: `${DAEMONIZE} start`,
-    stop: `${DAEMONIZE} stop`,
-    restart: `${DAEMONIZE} restart`,
-    status: `${DAEMONIZE} status`,
-    startWorker: startBackend("backend/src/jobs/worker.ts", LEGACY_PID_FILES.worker, "backend-jobs.log", KEEP_LEASE),
-    startApi: startBackend("backend/src/api/server.ts", LEGACY_PID_FILES.api, "backend-api.log"),
-    startFrontend: inBash(
+    start: `${DAEMONIZE_SCRIPT} start`,
+    stop: `${DAEMONIZE_SCRIPT} stop`,
+    restart: `${DAEMONIZE_SCRIPT} restart`,
+    status: `${DAEMONIZE_SCRIPT} status`,
+    startWorker: startBackendCommand(
+      "backend/src/jobs/worker.ts",
+      LEGACY_PID_FILES.worker,
+      "backend-jobs.log",
+      WRAP_IN_LEASE_IF_CONFIGURED,
+    ),
+    startApi: startBackendCommand("backend/src/api/server.ts", LEGACY_PID_FILES.api, "backend-api.log"),
+    startFrontend: bashCommand(
       // The frontend's proxy adds API_TOKEN to each API request.
-      exportFrom("backend/.env", "API_TOKEN"),
+      exportFromEnvFile("backend/.env", "API_TOKEN"),
       "cd frontend || exit 1",
       // `next start` needs a build; a frontend without one was run by `next dev`.
       "if [ -f .next/BUILD_ID ]; then script=start; else script=dev; fi",
@@ -65,7 +70,7 @@ export function legacyCommands(frontendPort: number): Record<CommandName | Proce
       `PORT=${frontendPort} bun run $script >>../frontend.log 2>&1 &`,
     ),
     // Finds the frontend by its port, because a manually started frontend has no PID file.
-    stopFrontend: inBash(
+    stopFrontend: bashCommand(
       "command -v lsof >/dev/null || { echo lsof is not installed >&2; exit 1; }",
       `for pid in $(${listeners}); do kill $pid; done`,
     ),

@@ -111,7 +111,7 @@ export const legacySchema = z.strictObject({
  * Returns the schema of a rollback trigger, which fails above `threshold` within `window`, given at least
  * `minimumSamples`.
  */
-const trigger = (threshold: number) =>
+const rollbackTriggerSchema = (threshold: number) =>
   z.strictObject({
     /** Sliding window over which the trigger is evaluated. */
     window: duration("5m"),
@@ -137,12 +137,12 @@ export const cutoverSchema = z.strictObject({
   guardianMode: withExample(z.enum(["advise", "act"]), "advise"),
   rollback: z.strictObject({
     /** Rollback trigger: overlapping runs of the app's data source monitor, which indicate two workers. */
-    duplicateIngestionRuns: trigger(1),
+    duplicateIngestionRuns: rollbackTriggerSchema(1),
     /** Rollback trigger: failed Convex writes that remain unresolved. */
-    unresolvedConvexWriteFailures: trigger(5),
+    unresolvedConvexWriteFailures: rollbackTriggerSchema(5),
     /** Rollback trigger: share of failed API probes through the gateway. */
-    apiErrorRatio: trigger(0.05),
+    apiErrorRatio: rollbackTriggerSchema(0.05),
     /** Rollback trigger: share of failed RL service probes through the gateway. */
-    rlErrorRatio: trigger(0.2),
+    rlErrorRatio: rollbackTriggerSchema(0.2),
   }),
 });

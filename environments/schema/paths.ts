@@ -18,6 +18,6 @@ export function valueAt(value: unknown, path: Path): unknown {
   );
 }
 
-export function isGroup(value: unknown): value is Record<string, unknown> {
+export function isNonArrayObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

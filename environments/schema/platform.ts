@@ -104,7 +104,7 @@ export const rolloutSchema = z.strictObject({
 
 export const replicasSchema = z.strictObject({ api: count(2), frontend: count(2), rlService: count(2) });
 
-const pairs = (example: string[]) =>
+const pairListSchema = (example: string[]) =>
   withExample(
     z
       .array(
@@ -122,11 +122,11 @@ const pairs = (example: string[]) =>
 
 export const marketsSchema = z.strictObject({
   /** Trading pairs of the gold section. */
-  gold: pairs(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"]),
+  gold: pairListSchema(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"]),
   /** Trading pairs of the crypto section. A pair belongs to one section only. */
-  crypto: pairs(["BTC-USDT", "ETH-USDT"]),
+  crypto: pairListSchema(["BTC-USDT", "ETH-USDT"]),
   /** Pairs to ingest from BingX. If omitted, those of both sections. */
-  bingxOverride: pairs(["BTC-USDT"]).optional(),
+  bingxOverride: pairListSchema(["BTC-USDT"]).optional(),
 });
 
 export const binanceSchema = z.strictObject({
@@ -144,15 +144,15 @@ export const metricsSchema = z.strictObject({
   keep: duration("30d"),
 });
 
-const settings = (example: Record<string, string>) =>
+const envVariablesSchema = (example: Record<string, string>) =>
   withExample(z.record(z.string().regex(/^[A-Z][A-Z0-9_]*$/, "must be an environment key"), z.string()), example);
 
 /** Environment keys beyond what the platform sets itself, by service; each is checked against the app's contract. */
 export const tuningSchema = z.strictObject({
-  api: settings({ OPS_READ_TIMEOUT_MS: "4000" }),
-  worker: settings({ BINGX_WS_FLUSH_INTERVAL_MS: "1000" }),
-  frontend: settings({ BACKEND_PROXY_TIMEOUT_MS: "45000" }),
-  rlService: settings({ RL_SERVICE_LOG_LEVEL: "info" }),
+  api: envVariablesSchema({ OPS_READ_TIMEOUT_MS: "4000" }),
+  worker: envVariablesSchema({ BINGX_WS_FLUSH_INTERVAL_MS: "1000" }),
+  frontend: envVariablesSchema({ BACKEND_PROXY_TIMEOUT_MS: "45000" }),
+  rlService: envVariablesSchema({ RL_SERVICE_LOG_LEVEL: "info" }),
 });
 
 export const dataPlaneSchema = z.strictObject({

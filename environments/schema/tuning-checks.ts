@@ -36,9 +36,14 @@ const PLATFORM_KEYS: Readonly<Record<AppService, readonly string[]>> = {
 };
 
 const LEARNING_PAIR = "RL_ONLINE_LEARNING_PAIR";
-const defaultOf = (key: string): string => ENV_CONTRACT.find((entry) => entry.key === key)?.default ?? "";
+const appDefaultValue = (key: string): string => ENV_CONTRACT.find((entry) => entry.key === key)?.default ?? "";
 
-export const TUNING_SERVICE = { api: "api", worker: "worker", frontend: "frontend", rlService: "rl-service" } as const;
+export const SERVICE_BY_TUNING_SECTION = {
+  api: "api",
+  worker: "worker",
+  frontend: "frontend",
+  rlService: "rl-service",
+} as const;
 
 /** Returns why `tuning` may not give this value to the service, or undefined if it may. */
 export function tuningErrors(service: AppService, key: string, value: string): string | undefined {
@@ -59,10 +64,10 @@ export function tuningErrors(service: AppService, key: string, value: string): s
 }
 
 /** Checks that the online learning pair is among the ingested pairs, as the app requires. */
-export function learningFindings({ markets, tuning }: Pick<Environment, "markets" | "tuning">): Finding[] {
+export function learningPairFindings({ markets, tuning }: Pick<Environment, "markets" | "tuning">): Finding[] {
   const ingested = markets.bingxOverride ?? allPairs(markets);
   return (["api", "worker"] as const).flatMap((section) => {
-    const pair = tuning[section][LEARNING_PAIR] ?? defaultOf(LEARNING_PAIR);
+    const pair = tuning[section][LEARNING_PAIR] ?? appDefaultValue(LEARNING_PAIR);
     return hasPair(ingested, pair)
       ? []
       : [
@@ -76,7 +81,7 @@ export function learningFindings({ markets, tuning }: Pick<Environment, "markets
 }
 
 /** Checks that the API and the worker are configured to use the same database. */
-export function storeFindings({ tuning: { api, worker } }: Pick<Environment, "tuning">): Finding[] {
+export function storeSwitchFindings({ tuning: { api, worker } }: Pick<Environment, "tuning">): Finding[] {
   return Object.values(STORE_SWITCHES).flatMap((key) =>
     inPostgres(api, key) === inPostgres(worker, key)
       ? []
@@ -93,8 +98,8 @@ export function storeFindings({ tuning: { api, worker } }: Pick<Environment, "tu
 }
 
 export function tuningFindings({ tuning }: Pick<Environment, "tuning">): Finding[] {
-  return Object.entries(TUNING_SERVICE).flatMap(([section, service]) =>
-    Object.entries(tuning[section as keyof typeof TUNING_SERVICE]).flatMap(([key, value]) => {
+  return Object.entries(SERVICE_BY_TUNING_SECTION).flatMap(([section, service]) =>
+    Object.entries(tuning[section as keyof typeof SERVICE_BY_TUNING_SECTION]).flatMap(([key, value]) => {
       const message = tuningErrors(service, key, value);
       const example = entriesFor(service).find((e) => e.key === key)?.default ?? undefined;
       return message ? [{ path: `tuning.${section}.${key}`, message, example }] : [];

@@ -17,7 +17,7 @@ import {
 import { Duration } from "../../contracts/units";
 import { LEASE_PROGRAM, sessionExpiry, type InequalityRow } from "./inequality";
 
-export const AVAILABILITY: readonly InequalityRow[] = [
+export const AVAILABILITY_INEQUALITIES: readonly InequalityRow[] = [
   {
     id: "least-ttl",
     statement: `${LEAST_SESSION_TTL} ≤ lease.ttl`,

@@ -4,13 +4,13 @@
  */
 import { Duration } from "../../contracts/units";
 import type { Finding } from "../schema/cross-checks";
-import { AVAILABILITY } from "./availability";
+import { AVAILABILITY_INEQUALITIES } from "./availability";
 import type { Inequality, SingletonTimes } from "./inequality";
-import { SAFETY } from "./safety";
+import { SAFETY_INEQUALITIES } from "./safety";
 
 export const INEQUALITIES: readonly Inequality[] = [
-  ...SAFETY.map((row) => ({ ...row, kind: "safety" as const })),
-  ...AVAILABILITY.map((row) => ({ ...row, kind: "availability" as const })),
+  ...SAFETY_INEQUALITIES.map((row) => ({ ...row, kind: "safety" as const })),
+  ...AVAILABILITY_INEQUALITIES.map((row) => ({ ...row, kind: "availability" as const })),
 ];
 
 /**

@@ -9,7 +9,7 @@ import {
 import { Duration } from "../../contracts/units";
 import { LEASE_PROGRAM, sessionExpiry, type InequalityRow } from "./inequality";
 
-export const SAFETY: readonly InequalityRow[] = [
+export const SAFETY_INEQUALITIES: readonly InequalityRow[] = [
   {
     id: "dead-after",
     statement: "lease.killAfter ≤ lease.deadAfter",

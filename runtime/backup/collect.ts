@@ -4,17 +4,17 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { takeSnapshots, type Source } from "./cluster";
+import { takeClusterSnapshots, type SnapshotSource } from "./cluster-snapshots";
 import { copyObjects } from "./objects";
-import type { NomadAccess, Run, Runtime, Settings } from "./run";
-import { S3, type S3Key } from "./s3";
+import type { NomadAccess, BackupRun, StepContext, BackupSettings } from "./run";
+import { S3Client, type S3Credentials } from "./s3";
 
-const LOOK_MS = 500;
+const POLL_INTERVAL_MS = 500;
 const MANIFEST_VERSION = 1;
 
 /** Addresses and credentials for the `collect` task, and in `run` the id of the backup run. */
 export interface CollectAccess {
-  objectstore: S3Key;
+  objectstore: S3Credentials;
   nomad: NomadAccess;
   consul: { address: string; token?: string };
   vault: { token?: string };
@@ -22,7 +22,7 @@ export interface CollectAccess {
 }
 
 /** Keys that the `database` task must write to the step file `dumped`. */
-const DUMP_FACTS = [
+const DUMP_METADATA_KEYS = [
   "version",
   "systemIdentifier",
   "timeline",
@@ -35,22 +35,22 @@ const DUMP_FACTS = [
   "manifestSha256",
 ];
 
-export async function collect(
-  run: Run,
-  settings: Settings,
+export async function runCollectStep(
+  run: BackupRun,
+  settings: BackupSettings,
   access: CollectAccess,
-  { now, log, pauseMs }: Runtime,
+  { now, log, pauseMs }: StepContext,
 ): Promise<void> {
-  const taken = await takeSnapshots(sources(settings, access), run.path("cluster"), log);
-  run.write("warnings", lines(taken.warnings));
+  const taken = await takeClusterSnapshots(snapshotSources(settings, access), run.path("cluster"), log);
+  run.write("warnings", joinLines(taken.warnings));
   run.write("cluster", "");
-  const plan = await planned(run);
+  const plan = await waitForPlan(run);
   if (plan.backup !== "base") return;
-  const dump = await dumped(run, settings, now);
-  const s3 = new S3({ endpoint: settings.objectstore, ...access.objectstore });
+  const dump = await waitForDump(run, settings, now);
+  const s3 = new S3Client({ endpoint: settings.objectstore, ...access.objectstore });
   const warnings: string[] = [];
   for (const bucket of settings.buckets) {
-    if (!(await s3.versioned(bucket)))
+    if (!(await s3.isVersioned(bucket)))
       warnings.push(
         `the bucket ${bucket} is not versioned: an object that is deleted during a backup is missing from it; restart gvfx-objectstore, whose task buckets enables versioning`,
       );
@@ -80,11 +80,11 @@ export async function collect(
     },
   };
   writeFileSync(run.path("manifest.json"), `${JSON.stringify(manifest, null, 2)}\n`, { mode: 0o600 });
-  run.write("warnings", lines([...warnings, ...taken.warnings]));
+  run.write("warnings", joinLines([...warnings, ...taken.warnings]));
   run.write("collected", `${manifest.finishedAt}\n`);
 }
 
-function lines(texts: readonly string[]): string {
+function joinLines(texts: readonly string[]): string {
   return texts.map((text) => `${text}\n`).join("");
 }
 
@@ -92,36 +92,43 @@ function lines(texts: readonly string[]): string {
  * Waits for the `restic` task's plan, which states whether this run takes a base backup. Needs no timeout: `restic` has
  * its own, and Nomad stops `collect` if `restic` fails.
  */
-async function planned(run: Run): Promise<Record<string, string>> {
+async function waitForPlan(run: BackupRun): Promise<Record<string, string>> {
   for (;;) {
-    const plan = run.facts("plan");
+    const plan = run.readKeyValues("plan");
     if (plan) return plan;
-    await pause(LOOK_MS);
+    await pause(POLL_INTERVAL_MS);
   }
 }
 
 /** Waits for the `database` task, which runs concurrently, to finish the Postgres dump. Returns the dump's metadata. */
-async function dumped(run: Run, settings: Settings, now: () => number): Promise<Record<string, string>> {
+async function waitForDump(
+  run: BackupRun,
+  settings: BackupSettings,
+  now: () => number,
+): Promise<Record<string, string>> {
   const until = now() + settings.stepMs;
   for (;;) {
-    const facts = run.facts("dumped");
+    const facts = run.readKeyValues("dumped");
     if (facts) {
-      const absent = DUMP_FACTS.filter((name) => !facts[name]);
+      const absent = DUMP_METADATA_KEYS.filter((name) => !facts[name]);
       if (absent.length > 0)
         throw new Error(
           `the dump does not report its ${absent.join(", ")}: the task database and this program are of different versions; deploy data-plane`,
         );
-      return Object.fromEntries(DUMP_FACTS.map((name) => [name, facts[name]]));
+      return Object.fromEntries(DUMP_METADATA_KEYS.map((name) => [name, facts[name]]));
     }
     if (now() > until)
       throw new Error(
         `no dump of Postgres after ${settings.stepMs / 1000} s, so its objects cannot be determined: see the log of the task database`,
       );
-    await pause(LOOK_MS);
+    await pause(POLL_INTERVAL_MS);
   }
 }
 
-function sources({ clusterSnapshots: { consul, vault } }: Settings, access: CollectAccess): Source[] {
+function snapshotSources(
+  { clusterSnapshots: { consul, vault } }: BackupSettings,
+  access: CollectAccess,
+): SnapshotSource[] {
   return [
     {
       name: "nomad",
@@ -139,16 +146,16 @@ function sources({ clusterSnapshots: { consul, vault } }: Settings, access: Coll
       reason: consul.reason,
       url: `${access.consul.address}/v1/snapshot`,
       headers: { "x-consul-token": access.consul.token ?? "" },
-      missing: access.consul.token ? undefined : "CONSUL_SNAPSHOT_TOKEN is not set (ops/backup-access)",
+      configurationError: access.consul.token ? undefined : "CONSUL_SNAPSHOT_TOKEN is not set (ops/backup-access)",
     },
-    ...(vault ? [vaultSource(vault, access.vault.token)] : []),
+    ...(vault ? [vaultSnapshotSource(vault, access.vault.token)] : []),
   ];
 }
 
-function vaultSource(
-  { permitted, reason, address = "", caFile }: NonNullable<Settings["clusterSnapshots"]["vault"]>,
+function vaultSnapshotSource(
+  { permitted, reason, address = "", caFile }: NonNullable<BackupSettings["clusterSnapshots"]["vault"]>,
   token: string | undefined,
-): Source {
+): SnapshotSource {
   return {
     name: "vault",
     title: "Vault",
@@ -157,6 +164,6 @@ function vaultSource(
     url: `${address.replace(/\/+$/, "")}/v1/sys/storage/raft/snapshot`,
     headers: { "x-vault-token": token ?? "" },
     ...(caFile ? { caFile } : {}),
-    missing: !caFile || existsSync(caFile) ? undefined : `${caFile} is not there`,
+    configurationError: !caFile || existsSync(caFile) ? undefined : `${caFile} is not there`,
   };
 }

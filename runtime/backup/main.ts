@@ -12,18 +12,18 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ALERT_SECRETS } from "../guardian/destination";
-import { describe } from "../guardian/http";
-import { collect } from "./collect";
-import { Mirror } from "./mirror";
+import { ALERT_SECRETS } from "../guardian/alert-destination";
+import { describeError } from "../guardian/http";
+import { runCollectStep } from "./collect";
+import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
-import { report } from "./report";
-import { Run, type NomadAccess, type Settings } from "./run";
-import type { S3Key } from "./s3";
-import { Supervisor } from "./supervisor";
+import { runReportStep } from "./report";
+import { BackupRun, type NomadAccess, type BackupSettings } from "./run";
+import type { S3Credentials } from "./s3";
+import { StreamSupervisor } from "./supervisor";
 import { VERSION } from "../version";
 
-const SECRETS = [
+const SECRET_VARIABLES = [
   "BACKUP_STORE_KEY_ID",
   "BACKUP_STORE_SECRET",
   "CONSUL_SNAPSHOT_TOKEN",
@@ -33,16 +33,16 @@ const SECRETS = [
 ];
 
 /** Minimum length of a value to redact. A shorter value is not a real secret, and could match ordinary words. */
-const SHORTEST_SECRET = 8;
+const MIN_SECRET_LENGTH = 8;
 
 /** Replaces each secret in a message with "[secret]". */
-function clean(message: string): string {
-  return SECRETS.map((name) => process.env[name] ?? "")
-    .filter((secret) => secret.length >= SHORTEST_SECRET)
+function redactSecrets(message: string): string {
+  return SECRET_VARIABLES.map((name) => process.env[name] ?? "")
+    .filter((secret) => secret.length >= MIN_SECRET_LENGTH)
     .reduce((text, secret) => text.replaceAll(secret, "[secret]"), message);
 }
 
-function required(name: string): string {
+function requireEnvVariable(name: string): string {
   const value = process.env[name];
   if (!value)
     throw new Error(
@@ -51,66 +51,70 @@ function required(name: string): string {
   return value;
 }
 
-function nomadAccess(): NomadAccess {
+function readNomadAccess(): NomadAccess {
   const socketPath = process.env.NOMAD_UNIX_ADDR?.replace(/^unix:\/\//, "");
-  return { socketPath, address: socketPath ? undefined : required("NOMAD_ADDR"), token: required("NOMAD_TOKEN") };
+  return {
+    socketPath,
+    address: socketPath ? undefined : requireEnvVariable("NOMAD_ADDR"),
+    token: requireEnvVariable("NOMAD_TOKEN"),
+  };
 }
 
-function objectstoreKey(): S3Key {
-  return { keyId: required("BACKUP_STORE_KEY_ID"), secret: required("BACKUP_STORE_SECRET") };
+function readObjectstoreKey(): S3Credentials {
+  return { keyId: requireEnvVariable("BACKUP_STORE_KEY_ID"), secret: requireEnvVariable("BACKUP_STORE_SECRET") };
 }
 
 /** Runs the object mirror and the stream supervisor. Returns, with exit code 1, only if they cannot start. */
-async function mirror(file: string, log: (message: string) => void): Promise<number> {
+async function runMirrorTask(file: string, log: (message: string) => void): Promise<number> {
   try {
     const settings: MirrorSettings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);
-    const objects = new Mirror(settings, objectstoreKey(), log);
-    const mirrorProblem = () => objects.problem && clean(objects.problem);
-    const supervisor = new Supervisor(
+    const objects = new ObjectMirror(settings, readObjectstoreKey(), log);
+    const mirrorProblem = () => objects.problem && redactSecrets(objects.problem);
+    const supervisor = new StreamSupervisor(
       settings,
-      { nomad: nomadAccess(), alertSecrets: process.env },
+      { nomad: readNomadAccess(), alertSecrets: process.env },
       { now: Date.now, log, mirrorProblem },
     );
     await Promise.all([objects.run(), supervisor.run()]);
   } catch (error) {
-    console.error(clean(`mirror: ${describe(error)}`));
+    console.error(redactSecrets(`mirror: ${describeError(error)}`));
   }
   return 1;
 }
 
 async function main(): Promise<number> {
   const [step, file = "/local/settings.json"] = process.argv.slice(2);
-  const log = (message: string) => console.log(`${step}: ${clean(message)}`);
-  if (step === "mirror") return mirror(file, log);
+  const log = (message: string) => console.log(`${step}: ${redactSecrets(message)}`);
+  if (step === "mirror") return runMirrorTask(file, log);
   if (step !== "collect" && step !== "report") {
     console.error("backup: specify a step: collect, report or mirror");
     return 2;
   }
-  const run = new Run(join(required("NOMAD_ALLOC_DIR"), "data"));
+  const run = new BackupRun(join(requireEnvVariable("NOMAD_ALLOC_DIR"), "data"));
   try {
-    const settings: Settings = JSON.parse(readFileSync(file, "utf8"));
+    const settings: BackupSettings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);
-    const nomad = nomadAccess();
+    const nomad = readNomadAccess();
     if (step === "report") {
-      await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
+      await runReportStep(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
       return 0;
     }
-    await collect(
+    await runCollectStep(
       run,
       settings,
       {
         nomad,
-        run: required("NOMAD_ALLOC_ID"),
-        objectstore: objectstoreKey(),
-        consul: { address: required("CONSUL_HTTP_ADDR"), token: process.env.CONSUL_SNAPSHOT_TOKEN },
+        run: requireEnvVariable("NOMAD_ALLOC_ID"),
+        objectstore: readObjectstoreKey(),
+        consul: { address: requireEnvVariable("CONSUL_HTTP_ADDR"), token: process.env.CONSUL_SNAPSHOT_TOKEN },
         vault: { token: process.env.VAULT_TOKEN },
       },
       { now: Date.now, log },
     );
     return 0;
   } catch (error) {
-    const message = clean(`${step}: ${describe(error)}`);
+    const message = redactSecrets(`${step}: ${describeError(error)}`);
     console.error(message);
     // Save a `collect` error for the `report` task to publish, unless the dump failed: the dump's own message names the
     // root cause. An error in `report` is only logged.

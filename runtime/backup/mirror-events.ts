@@ -5,25 +5,25 @@
  */
 import { createHash, randomUUID } from "node:crypto";
 import type { MirrorSettings } from "./mirror-settings";
-import type { S3 } from "./s3";
+import type { S3Client } from "./s3";
 
 /**
  * Lower bound for the capacity of MinIO's per-listener event queue. MinIO silently drops events while that queue is
  * full. It holds one event per 3.4 MiB of MinIO's memory limit: 300 by default. This bound corresponds to a memory
  * limit too low for MinIO to run.
  */
-export const SHORTEST_QUEUE = 32;
+export const MIN_EVENT_QUEUE_CAPACITY = 32;
 /**
  * Maximum number of object versions in a batch. Limits memory use while a large download blocks the mirror. Further
  * events are discarded, and a bucket listing finds their objects.
  */
-export const LARGEST_BATCH = 10_000;
+export const MAX_BATCH_SIZE = 10_000;
 /**
  * Idle timeout of the event stream. MinIO pings every second, so ten missed pings mean a dead peer, not a busy link.
  */
-const SILENCE_MS = 10_000;
+const IDLE_TIMEOUT_MS = 10_000;
 /** Time to wait for the marker's event. After that, the marker or its event is considered lost. */
-const MARKER_MS = SILENCE_MS;
+const MARKER_TIMEOUT_MS = IDLE_TIMEOUT_MS;
 
 export interface ObjectVersion {
   bucket: string;
@@ -44,7 +44,7 @@ export interface S3Event {
 }
 
 /** The object versions created between two consecutive marker objects. */
-export interface Batch {
+export interface EventBatch {
   /** Time of the marker that ended the batch, on the data node's clock, in epoch milliseconds. */
   until: number;
   /** Object versions whose events arrived since the previous marker. */
@@ -59,7 +59,7 @@ type BucketSettings = Pick<MirrorSettings, "buckets" | "markerBucket">;
  * Collects MinIO events into a batch until the expected marker's event arrives, and detects whether events may have
  * been dropped. Local times (`sentAt`, `arrivedAt`) are monotonic milliseconds.
  */
-export class Batcher {
+export class EventBatcher {
   private readonly buckets: readonly string[];
   private readonly markerBucket: string;
   #versions: ObjectVersion[] = [];
@@ -70,7 +70,7 @@ export class Batcher {
    * Minimum of `publish time of the last event - arrival time of the first` over every window of
    * MIN_EVENT_QUEUE_CAPACITY consecutive events. Includes the offset between the data node's clock and the local clock.
    */
-  #narrowest = Infinity;
+  #minWindowGap = Infinity;
   /** Upper bound of `data node's clock - local clock` at the previous marker. */
   #clockOffset = -Infinity;
   #marker: { eTag: string; sentAt: number } | undefined;
@@ -81,22 +81,22 @@ export class Batcher {
   }
 
   /** Registers the ETag of the marker object that is about to be written. That marker's event ends the batch. */
-  expect(eTag: string, sentAt: number): void {
+  expectMarker(eTag: string, sentAt: number): void {
     this.#marker = { eTag, sentAt };
   }
 
   /** Records an event. Returns the finished batch if the event belongs to the expected marker. */
-  add({ eventTime, s3: { bucket, object } }: S3Event, arrivedAt: number): Batch | undefined {
+  add({ eventTime, s3: { bucket, object } }: S3Event, arrivedAt: number): EventBatch | undefined {
     const published = Date.parse(eventTime);
     if (Number.isNaN(published)) throw new Error("MinIO sent an event without a time");
     this.#arrivals.push(arrivedAt);
-    if (this.#arrivals.length === SHORTEST_QUEUE)
-      this.#narrowest = Math.min(this.#narrowest, published - Number(this.#arrivals.shift()));
+    if (this.#arrivals.length === MIN_EVENT_QUEUE_CAPACITY)
+      this.#minWindowGap = Math.min(this.#minWindowGap, published - Number(this.#arrivals.shift()));
     const marker = this.#marker;
     if (marker && bucket.name === this.markerBucket && object.eTag === marker.eTag)
-      return this.#cut(published, marker.sentAt);
+      return this.#finishBatch(published, marker.sentAt);
     if (!this.buckets.includes(bucket.name)) return undefined;
-    if (this.#versions.length === LARGEST_BATCH) this.#discarded = true;
+    if (this.#versions.length === MAX_BATCH_SIZE) this.#discarded = true;
     // An event's `sequencer` is the version's modification time in nanoseconds, in hexadecimal.
     else
       this.#versions.push({
@@ -109,16 +109,16 @@ export class Batcher {
     return undefined;
   }
 
-  #cut(until: number, sentAt: number): Batch {
+  #finishBatch(until: number, sentAt: number): EventBatch {
     // Add 1 ms, because MinIO truncates event times to milliseconds.
     const clockOffset = until + 1 - sentAt;
     // MinIO's queue can have overflowed only if enough events to fill it were published before the first of them
     // arrived.
-    const overflowed = this.#narrowest <= Math.max(clockOffset, this.#clockOffset);
+    const overflowed = this.#minWindowGap <= Math.max(clockOffset, this.#clockOffset);
     const batch = { until, versions: this.#versions, complete: !overflowed && !this.#discarded };
     this.#versions = [];
     this.#discarded = false;
-    this.#narrowest = Infinity;
+    this.#minWindowGap = Infinity;
     this.#clockOffset = clockOffset;
     this.#marker = undefined;
     return batch;
@@ -130,30 +130,30 @@ export class Batcher {
  * cancels all requests of `s3`.
  * @returns a function that writes a marker object and waits for the batch that it ends. Calls must not overlap.
  */
-export async function subscribe(
-  s3: S3,
+export async function subscribeToObjectEvents(
+  s3: S3Client,
   settings: BucketSettings,
   connection: AbortController,
-): Promise<() => Promise<Batch>> {
+): Promise<() => Promise<EventBatch>> {
   const { signal } = connection;
-  const batcher = new Batcher(settings);
-  let waiting: { resolve: (batch: Batch) => void; reject: (reason: unknown) => void } | undefined;
-  const silence = setTimeout(
-    () => connection.abort(new Error(`MinIO at ${s3.endpoint} was silent for ${SILENCE_MS / 1000} s`)),
-    SILENCE_MS,
+  const batcher = new EventBatcher(settings);
+  let waiting: { resolve: (batch: EventBatch) => void; reject: (reason: unknown) => void } | undefined;
+  const idleTimer = setTimeout(
+    () => connection.abort(new Error(`MinIO at ${s3.endpoint} was silent for ${IDLE_TIMEOUT_MS / 1000} s`)),
+    IDLE_TIMEOUT_MS,
   );
   signal.addEventListener("abort", () => {
-    clearTimeout(silence);
+    clearTimeout(idleTimer);
     waiting?.reject(signal.reason);
   });
   // Use one subscription for all buckets, because events are not ordered across subscriptions.
   const response = await s3.get("/?events=s3%3AObjectCreated%3A%2A&ping=1");
 
-  async function drain(): Promise<never> {
+  async function readEvents(): Promise<never> {
     let rest = "";
     for await (const text of response.setEncoding("utf8")) {
       signal.throwIfAborted();
-      silence.refresh();
+      idleTimer.refresh();
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
       for (const event of lines.flatMap((line) => JSON.parse(line).Records ?? [])) {
@@ -163,18 +163,18 @@ export async function subscribe(
     }
     throw new Error(`MinIO at ${s3.endpoint} closed its event stream`);
   }
-  drain().catch((error) => connection.abort(error));
+  readEvents().catch((error) => connection.abort(error));
 
   return async () => {
     signal.throwIfAborted();
     const body = randomUUID();
-    const arrived = new Promise<Batch>((resolve, reject) => (waiting = { resolve, reject }));
+    const arrived = new Promise<EventBatch>((resolve, reject) => (waiting = { resolve, reject }));
     const timer = setTimeout(
-      () => connection.abort(new Error(`the marker's event did not arrive within ${MARKER_MS / 1000} s`)),
-      MARKER_MS,
+      () => connection.abort(new Error(`the marker's event did not arrive within ${MARKER_TIMEOUT_MS / 1000} s`)),
+      MARKER_TIMEOUT_MS,
     );
     try {
-      batcher.expect(createHash("md5").update(body).digest("hex"), performance.now());
+      batcher.expectMarker(createHash("md5").update(body).digest("hex"), performance.now());
       const [batch] = await Promise.all([arrived, s3.put(settings.markerBucket, "marker", body)]);
       return batch;
     } finally {

@@ -5,8 +5,8 @@ import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { ObjectVersion } from "./mirror-events";
-import type { S3 } from "./s3";
-import { readValue, replaceFile, syncFolder } from "./stream-files";
+import type { S3Client } from "./s3";
+import { readTrimmedFile, replaceFile, syncFolder } from "./stream-files";
 
 /** Number of parallel downloads. A small object's download mostly waits for the response or the disk. */
 const CONCURRENCY = 8;
@@ -15,7 +15,7 @@ export class MirrorFolder {
   private readonly objects: string;
   private readonly incoming: string;
   /** Total size of the downloads in progress, in bytes. */
-  #promised = 0;
+  #pendingBytes = 0;
   /**
    * Whether the folders need an fsync. Initially true, because an earlier process may have crashed before its fsync.
    */
@@ -37,14 +37,14 @@ export class MirrorFolder {
    * milliseconds on the data node's clock.
    */
   missingSince(now: number): number {
-    const until = readValue(this.folder, "objects-until");
+    const until = readTrimmedFile(this.folder, "objects-until");
     // If `objects-until` is missing or invalid, use the stream's start time. The base backup holds all older objects.
     const since = Date.parse(until ?? "") || now - (Date.now() - statSync(join(this.folder, "stream.json")).mtimeMs);
     return Math.min(since, now);
   }
 
   /** Downloads the object versions that the folder does not contain yet. */
-  async add(s3: S3, versions: AsyncGenerator<ObjectVersion>): Promise<void> {
+  async downloadMissing(s3: S3Client, versions: AsyncGenerator<ObjectVersion>): Promise<void> {
     const work = async () => {
       for await (const version of versions) await this.#download(s3, version);
     };
@@ -58,7 +58,7 @@ export class MirrorFolder {
    * Syncs the downloaded objects to disk, then records in `objects-until` that all objects written before `until` are
    * mirrored.
    */
-  async advance(until: number): Promise<void> {
+  async markCompleteUntil(until: number): Promise<void> {
     if (this.#unsynced) {
       await syncFolder(this.objects);
       await syncFolder(this.folder);
@@ -67,11 +67,11 @@ export class MirrorFolder {
     await replaceFile(
       join(this.folder, "objects-until"),
       [Buffer.from(`${new Date(until).toISOString()}\n`)],
-      this.#temporary(),
+      this.#newTemporaryPath(),
     );
   }
 
-  async #download(s3: S3, version: ObjectVersion): Promise<void> {
+  async #download(s3: S3Client, version: ObjectVersion): Promise<void> {
     const { bucket, key, versionId, modified } = version;
     const file = join(
       this.objects,
@@ -81,13 +81,13 @@ export class MirrorFolder {
         .slice(0, 32)}`,
     );
     if (existsSync(`${file}.json`) && existsSync(file)) return;
-    this.#requireRoom(version.size);
-    this.#promised += version.size;
+    this.#requireFreeSpace(version.size);
+    this.#pendingBytes += version.size;
     try {
-      const response = await s3.object(bucket, version);
+      const response = await s3.getObject(bucket, version);
       const hash = createHash("sha256");
       let size = 0;
-      async function* checked(): AsyncGenerator<Buffer> {
+      async function* verifiedChunks(): AsyncGenerator<Buffer> {
         for await (const chunk of response) {
           hash.update(chunk);
           size += chunk.length;
@@ -97,7 +97,7 @@ export class MirrorFolder {
           throw new Error(`MinIO announced ${version.size} bytes of ${bucket}/${key} and sent ${size}`);
       }
       this.#unsynced = true;
-      await replaceFile(file, checked(), this.#temporary());
+      await replaceFile(file, verifiedChunks(), this.#newTemporaryPath());
       const description = {
         bucket,
         key,
@@ -107,22 +107,22 @@ export class MirrorFolder {
         sha256: hash.digest("hex"),
         contentType: response.headers["content-type"],
       };
-      await replaceFile(`${file}.json`, [Buffer.from(`${JSON.stringify(description)}\n`)], this.#temporary());
+      await replaceFile(`${file}.json`, [Buffer.from(`${JSON.stringify(description)}\n`)], this.#newTemporaryPath());
     } finally {
-      this.#promised -= version.size;
+      this.#pendingBytes -= version.size;
     }
   }
 
-  #requireRoom(bytes: number): void {
+  #requireFreeSpace(bytes: number): void {
     const { bavail, bsize } = statfsSync(this.folder);
-    if (bavail * bsize - this.#promised - bytes >= this.reserveBytes) return;
+    if (bavail * bsize - this.#pendingBytes - bytes >= this.reserveBytes) return;
     const mib = (n: number) => Math.floor(n / 2 ** 20);
     throw new Error(
       `not enough disk space for the next object (${mib(bytes)} MiB): ${mib(bavail * bsize)} MiB are free on the backup volume, and ${mib(this.reserveBytes)} MiB are reserved for Nomad and Consul. Fix: free space on the backup node (docs/guides/backup.md)`,
     );
   }
 
-  #temporary(): string {
+  #newTemporaryPath(): string {
     return join(this.incoming, randomUUID());
   }
 }

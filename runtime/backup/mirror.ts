@@ -3,15 +3,15 @@
  * only when events may have been missed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { describe } from "../guardian/http";
-import { subscribe, type ObjectVersion } from "./mirror-events";
+import { describeError } from "../guardian/http";
+import { subscribeToObjectEvents, type ObjectVersion } from "./mirror-events";
 import { MirrorFolder } from "./mirror-folder";
 import type { MirrorSettings } from "./mirror-settings";
-import { S3, type S3Key } from "./s3";
-import { currentStream, readValue } from "./stream-files";
+import { S3Client, type S3Credentials } from "./s3";
+import { readCurrentStream, readTrimmedFile } from "./stream-files";
 
 /** Interval between two marker objects, each of which ends a batch of events. Adds to the age of the recovery point. */
-const TICK_MS = 1_000;
+const MARKER_INTERVAL_MS = 1_000;
 /**
  * Extra time that a bucket listing looks back. MinIO timestamps a version shortly before it appears in listings, and
  * the data node's clock may be adjusted.
@@ -21,9 +21,9 @@ const LISTING_MARGIN_MS = 60_000;
  * Maximum delay between retries after a persistent failure, such as a full disk. Retries back off because each one
  * lists all buckets.
  */
-const LONGEST_PAUSE_MS = 30_000;
+const MAX_RETRY_DELAY_MS = 30_000;
 
-export class Mirror {
+export class ObjectMirror {
   /** The error that currently prevents objects from being mirrored, if any. */
   problem: string | undefined = undefined;
   /** Number of bucket listings since `objects-until` last advanced. Determines the retry backoff. */
@@ -31,7 +31,7 @@ export class Mirror {
 
   constructor(
     private readonly settings: MirrorSettings,
-    private readonly key: S3Key,
+    private readonly key: S3Credentials,
     private readonly log: (message: string) => void,
   ) {}
 
@@ -40,47 +40,49 @@ export class Mirror {
       const connection = new AbortController();
       const listings = this.#listings;
       try {
-        const id = this.#openStream();
-        if (id !== undefined) await this.#follow(id, connection);
+        const id = this.#activeStreamId();
+        if (id !== undefined) await this.#mirrorStream(id, connection);
       } catch (error) {
         const cause = connection.signal.reason ?? error;
         const fix = [403, 404].includes(cause.status)
           ? ". Fix: if this lasts, deploy data-plane, which creates the marker's bucket and the backup's policy"
           : "";
-        const problem = `objects are not mirrored: ${describe(cause)}${fix}`;
+        const problem = `objects are not mirrored: ${describeError(cause)}${fix}`;
         if (problem !== this.problem) this.log(problem);
         this.problem = problem;
       } finally {
         connection.abort();
       }
       await sleep(
-        this.#listings > listings ? Math.min(TICK_MS * 2 ** (this.#listings - 1), LONGEST_PAUSE_MS) : TICK_MS / 2,
+        this.#listings > listings
+          ? Math.min(MARKER_INTERVAL_MS * 2 ** (this.#listings - 1), MAX_RETRY_DELAY_MS)
+          : MARKER_INTERVAL_MS / 2,
       );
     }
   }
 
   /** Returns the current stream's id, or undefined if there is no stream or it has ended. */
-  #openStream(): string | undefined {
-    const stream = currentStream(this.settings.streamsFolder);
-    return stream && readValue(stream.folder, "ended") === undefined ? stream.id : undefined;
+  #activeStreamId(): string | undefined {
+    const stream = readCurrentStream(this.settings.streamsFolder);
+    return stream && readTrimmedFile(stream.folder, "ended") === undefined ? stream.id : undefined;
   }
 
   /** Mirrors objects into one stream's folder. Throws when the stream ends or the connection to MinIO fails. */
-  async #follow(id: string, connection: AbortController): Promise<never> {
+  async #mirrorStream(id: string, connection: AbortController): Promise<never> {
     const { streamsFolder, objectstore, buckets, reserveBytes } = this.settings;
     const folder = new MirrorFolder(`${streamsFolder}/${id}`, reserveBytes);
-    const s3 = new S3({ endpoint: objectstore, ...this.key }, connection.signal);
+    const s3 = new S3Client({ endpoint: objectstore, ...this.key }, connection.signal);
     // Check for the stream's end on a timer, so that a long download does not delay the switch to the next stream.
     const watch = setInterval(() => {
       try {
-        if (this.#openStream() !== id) throw new Error(`the stream ${id} has ended`);
+        if (this.#activeStreamId() !== id) throw new Error(`the stream ${id} has ended`);
       } catch (error) {
         connection.abort(error);
       }
-    }, TICK_MS / 2);
+    }, MARKER_INTERVAL_MS / 2);
     connection.signal.addEventListener("abort", () => clearInterval(watch));
 
-    const nextBatch = await subscribe(s3, this.settings, connection);
+    const nextBatch = await subscribeToObjectEvents(s3, this.settings, connection);
     for (let first = true; ; first = false) {
       const started = performance.now();
       const { until, versions, complete } = await nextBatch();
@@ -90,14 +92,14 @@ export class Mirror {
           `stream ${id}: listing versions since ${new Date(since).toISOString()} after ${first ? "connecting" : "a burst of events"}`,
         );
         this.#listings += 1;
-        await folder.add(s3, listVersions(s3, buckets, since));
+        await folder.downloadMissing(s3, listVersions(s3, buckets, since));
       }
-      if (versions.length > 0) await folder.add(s3, each(versions));
-      await folder.advance(until);
+      if (versions.length > 0) await folder.downloadMissing(s3, toAsyncGenerator(versions));
+      await folder.markCompleteUntil(until);
       if (this.problem !== undefined) this.log(`stream ${id}: objects are mirrored again`);
       this.problem = undefined;
       this.#listings = 0;
-      await sleep(Math.max(0, TICK_MS - (performance.now() - started)));
+      await sleep(Math.max(0, MARKER_INTERVAL_MS - (performance.now() - started)));
     }
   }
 }
@@ -106,12 +108,12 @@ export class Mirror {
  * Yields all object versions modified at or after `since`. Includes noncurrent versions, because a database row may
  * reference an object that was deleted later.
  */
-async function* listVersions(s3: S3, buckets: readonly string[], since: number): AsyncGenerator<ObjectVersion> {
+async function* listVersions(s3: S3Client, buckets: readonly string[], since: number): AsyncGenerator<ObjectVersion> {
   for (const bucket of buckets)
-    for await (const { versions } of s3.keys(bucket))
+    for await (const { versions } of s3.listVersionsByKey(bucket))
       for (const version of versions) if (!version.marker && version.modified >= since) yield { bucket, ...version };
 }
 
-async function* each(versions: readonly ObjectVersion[]): AsyncGenerator<ObjectVersion> {
+async function* toAsyncGenerator(versions: readonly ObjectVersion[]): AsyncGenerator<ObjectVersion> {
   yield* versions;
 }

@@ -8,21 +8,21 @@ import { createWriteStream, mkdirSync, rmSync, statfsSync, writeFileSync, append
 import { dirname, join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { S3, Version } from "./s3";
+import type { S3Client, ListedVersion } from "./s3";
 
 /**
  * Number of parallel downloads. A small object's download mostly waits for the response, but more parallelism would
  * take disk and network bandwidth from the app.
  */
-const AT_ONCE = 8;
-const TRIES = 4;
+const CONCURRENCY = 8;
+const MAX_ATTEMPTS = 4;
 /** Delay before the first retry of a download. It doubles for each further retry, which gives MinIO time to restart. */
-const FIRST_PAUSE_MS = 1_000;
+const FIRST_RETRY_DELAY_MS = 1_000;
 /** Number of objects that are downloaded before their inventory lines are written. Keeps memory use constant. */
-const BATCH = 512;
+const BATCH_SIZE = 512;
 
 /** One object's line in the backup's inventory, `objects.jsonl`. */
-export interface Line {
+export interface InventoryLine {
   bucket: string;
   key: string;
   size: number;
@@ -32,7 +32,7 @@ export interface Line {
 }
 
 /** A bucket's totals in the backup manifest. `digest` is the SHA-256 of the bucket's inventory lines. */
-export interface BucketCount {
+export interface BucketTotals {
   objects: number;
   bytes: number;
   deletedSinceStart: number;
@@ -41,7 +41,7 @@ export interface BucketCount {
 
 /** The version of an object to back up. `deleted` is true if the object's latest version is a delete marker. */
 interface SelectedVersion {
-  version: Version;
+  version: ListedVersion;
   deleted: boolean;
 }
 
@@ -62,7 +62,10 @@ interface CopyOptions {
  * @param versions all versions of one key, newest first
  * @param deletedAfter epoch milliseconds
  */
-export function wanted(versions: readonly Version[], deletedAfter: number): SelectedVersion | undefined {
+export function selectVersionToBackUp(
+  versions: readonly ListedVersion[],
+  deletedAfter: number,
+): SelectedVersion | undefined {
   const [current] = versions;
   if (current === undefined) return undefined;
   if (!current.marker) return { version: current, deleted: false };
@@ -72,7 +75,7 @@ export function wanted(versions: readonly Version[], deletedAfter: number): Sele
 }
 
 /** Returns the reason why an object key is unsafe as a relative file path, or undefined if it is safe. */
-export function unsafeKey(key: string): string | undefined {
+export function unsafeKeyReason(key: string): string | undefined {
   if (key.length === 0 || key.includes("\0")) return "it is empty or holds a zero byte";
   const parts = key.split("/");
   if (parts.some((part) => part === "" || part === "." || part === "..")) return "a part of it is empty or dots alone";
@@ -81,26 +84,26 @@ export function unsafeKey(key: string): string | undefined {
 }
 
 export async function copyObjects(
-  s3: S3,
+  s3: S3Client,
   buckets: readonly string[],
-  { folder, inventory, deletedAfter, reserveBytes, pauseMs = FIRST_PAUSE_MS, log }: CopyOptions,
-): Promise<Record<string, BucketCount>> {
+  { folder, inventory, deletedAfter, reserveBytes, pauseMs = FIRST_RETRY_DELAY_MS, log }: CopyOptions,
+): Promise<Record<string, BucketTotals>> {
   rmSync(folder, { recursive: true, force: true });
   writeFileSync(inventory, "", { mode: 0o600 });
-  const counts: Record<string, BucketCount> = {};
+  const counts: Record<string, BucketTotals> = {};
   for (const bucket of buckets) {
     mkdirSync(join(folder, bucket), { recursive: true, mode: 0o700 });
     const count = { objects: 0, bytes: 0, deletedSinceStart: 0 };
     const digest = createHash("sha256");
     const copy = async (batch: SelectedVersion[]) => {
-      room(
+      requireFreeSpace(
         folder,
         batch.reduce((bytes, { version }) => bytes + version.size, 0),
         reserveBytes,
       );
-      const lines = await together(batch, async ({ version, deleted }): Promise<Line> => {
-        const { sha256, contentType } = await patiently(
-          () => download(s3, bucket, version, join(folder, bucket, version.key)),
+      const lines = await mapConcurrently(batch, async ({ version, deleted }): Promise<InventoryLine> => {
+        const { sha256, contentType } = await retryWithBackoff(
+          () => downloadObject(s3, bucket, version, join(folder, bucket, version.key)),
           pauseMs,
           (error) => log(`${bucket}/${version.key}: ${error}; again`),
         );
@@ -123,16 +126,16 @@ export async function copyObjects(
       appendFileSync(inventory, text);
     };
     let batch: SelectedVersion[] = [];
-    for await (const { key, versions } of s3.keys(bucket)) {
-      const object = wanted(versions, deletedAfter);
+    for await (const { key, versions } of s3.listVersionsByKey(bucket)) {
+      const object = selectVersionToBackUp(versions, deletedAfter);
       if (!object) continue;
-      const unsafe = unsafeKey(key);
+      const unsafe = unsafeKeyReason(key);
       if (unsafe)
         throw new Error(
           `the object ${JSON.stringify(key)} of ${bucket} cannot be kept as a file: ${unsafe}; Convex writes no such key, so find out who did, and delete or rename it`,
         );
       batch.push(object);
-      if (batch.length >= BATCH) {
+      if (batch.length >= BATCH_SIZE) {
         await copy(batch);
         batch = [];
       }
@@ -147,7 +150,7 @@ export async function copyObjects(
 }
 
 /** Throws if writing `bytes` to `folder` would leave less than `reserve` bytes free. */
-function room(folder: string, bytes: number, reserve: number): void {
+function requireFreeSpace(folder: string, bytes: number, reserve: number): void {
   const { bavail, bsize } = statfsSync(folder);
   const free = bavail * bsize;
   if (free - bytes >= reserve) return;
@@ -157,36 +160,36 @@ function room(folder: string, bytes: number, reserve: number): void {
   );
 }
 
-async function download(
-  s3: S3,
+async function downloadObject(
+  s3: S3Client,
   bucket: string,
-  version: Version,
+  version: ListedVersion,
   file: string,
-): Promise<Pick<Line, "sha256" | "contentType">> {
-  const answer = await s3.object(bucket, version);
+): Promise<Pick<InventoryLine, "sha256" | "contentType">> {
+  const response = await s3.getObject(bucket, version);
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
   const hash = createHash("sha256");
   let size = 0;
-  const counting = new Transform({
+  const hashingStream = new Transform({
     transform(chunk, _encoding, done) {
       hash.update(chunk);
       size += chunk.length;
       done(null, chunk);
     },
   });
-  await pipeline(answer, counting, createWriteStream(file, { mode: 0o600 }));
+  await pipeline(response, hashingStream, createWriteStream(file, { mode: 0o600 }));
   if (size !== version.size) throw new Error(`MinIO listed ${version.size} bytes and gave ${size}`);
-  const contentType = answer.headers["content-type"];
+  const contentType = response.headers["content-type"];
   return { sha256: hash.digest("hex"), contentType };
 }
 
 /** Maps `items` with at most CONCURRENCY calls of `work` in progress. Results are in the order of `items`. */
-async function together<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+async function mapConcurrently<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = new Array(items.length);
   let next = 0;
   let failed = false;
   await Promise.all(
-    Array.from({ length: Math.min(AT_ONCE, items.length) }, async () => {
+    Array.from({ length: Math.min(CONCURRENCY, items.length) }, async () => {
       while (next < items.length && !failed) {
         const at = next++;
         try {
@@ -201,14 +204,18 @@ async function together<T, R>(items: readonly T[], work: (item: T) => Promise<R>
   return results;
 }
 
-async function patiently<R>(work: () => Promise<R>, pauseMs: number, report: (reason: string) => void): Promise<R> {
+async function retryWithBackoff<R>(
+  work: () => Promise<R>,
+  pauseMs: number,
+  report: (reason: string) => void,
+): Promise<R> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await work();
     } catch (error) {
       const { status, message } = error as { status?: number; message: string };
       // Do not retry a 4xx response, because it would not change.
-      if (attempt === TRIES || (status !== undefined && status < 500)) throw error;
+      if (attempt === MAX_ATTEMPTS || (status !== undefined && status < 500)) throw error;
       report(message);
       await new Promise((resolve) => setTimeout(resolve, pauseMs * 2 ** (attempt - 1)));
     }

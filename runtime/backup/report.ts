@@ -2,28 +2,28 @@
  * The backup job's `report` task, which ends every run, including a failed one. Records the outcome in a Nomad variable
  * for the guardian and the operator, and sends alerts.
  */
-import { sendAlert, sendHeartbeat, type Secrets } from "../guardian/destination";
-import { call, describe, parsed, type Answer } from "../guardian/http";
-import type { NomadAccess, Run, Runtime, Settings } from "./run";
-import { latest, newestPoint, parseSnapshots, recoverableFrom } from "./snapshots";
+import { sendAlert, sendHeartbeat, type AlertSecrets } from "../guardian/alert-destination";
+import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "../guardian/http";
+import type { NomadAccess, BackupRun, StepContext, BackupSettings } from "./run";
+import { latestTime, newestRecoveryPoint, parseSnapshotTable, recoverableFrom } from "./snapshot-table";
 
-const TIMEOUT_MS = 10_000;
-const TRIES = 5;
-const LONGEST_REASON = 400;
+const NOMAD_TIMEOUT_MS = 10_000;
+const MAX_ATTEMPTS = 5;
+const MAX_REASON_LENGTH = 400;
 /** Placeholder for a restic repository id that an earlier release did not record in the status. */
-const UNRECORDED = "-";
+const UNRECORDED_REPOSITORY_ID = "-";
 
 /** Credentials for writing the backup status to Nomad and for sending alerts. */
 export interface ReportAccess {
   nomad: NomadAccess;
-  alertSecrets: Secrets;
+  alertSecrets: AlertSecrets;
 }
 
 /** Items of the Nomad variable that holds the backup status (BackupStatus in contracts/backup.ts). */
-export type Items = Record<string, string>;
+export type StatusItems = Record<string, string>;
 
 interface RunOutcome {
-  items: Items;
+  items: StatusItems;
   failure: string | undefined;
   warning: string | undefined;
 }
@@ -35,41 +35,41 @@ interface ResticSummary {
 }
 
 interface NomadVariable {
-  Items?: Items;
+  Items?: StatusItems;
   ModifyIndex?: number;
 }
 
 /** Computes the new backup status from the previous status and this run's step files. */
-export function outcome(
-  run: Run,
-  before: Items,
-  { now, copies, dataNode, backupNode }: Pick<Settings, "copies" | "dataNode" | "backupNode"> & { now: number },
+export function computeRunOutcome(
+  run: BackupRun,
+  before: StatusItems,
+  { now, copies, dataNode, backupNode }: Pick<BackupSettings, "copies" | "dataNode" | "backupNode"> & { now: number },
 ): RunOutcome {
   const at = new Date(now).toISOString();
   const line = (name: string) => run.read(name)?.trim();
-  const summary: ResticSummary | undefined = parsed(run.read("stored") ?? "");
+  const summary: ResticSummary | undefined = tryParseJson(run.read("stored") ?? "");
   const node = line("node") ?? backupNode;
   const repository = line("repository") ?? "";
   const expected = expectedRepositories(before, dataNode, backupNode);
-  const other = otherRepository(run, expected[node], repository);
-  const copied = copies ? (newestPoint(parseSnapshots(run.read("copied"))) ?? before.copied) : undefined;
+  const mismatch = repositoryMismatchMessage(run, expected[node], repository);
+  const copied = copies ? (newestRecoveryPoint(parseSnapshotTable(run.read("copied"))) ?? before.copied) : undefined;
   if (!summary?.snapshot_id) {
     // A run whose base backup failed may still have stored a stream snapshot and copied it to S3.
-    const failure = reason(run);
-    const recoveryPoint = other
+    const failure = failureReason(run);
+    const recoveryPoint = mismatch
       ? before.recoveryPoint
-      : latest([before.recoveryPoint, newestPoint(parseSnapshots(run.read("local")))]);
+      : latestTime([before.recoveryPoint, newestRecoveryPoint(parseSnapshotTable(run.read("local")))]);
     return {
-      items: defined({ ...before, recoveryPoint, copied, lastFailure: at, failure }),
+      items: omitUndefined({ ...before, recoveryPoint, copied, lastFailure: at, failure }),
       failure,
       warning: undefined,
     };
   }
   // Keep the previous repository id in the status, so that the next run is also compared with it.
-  if (other)
+  if (mismatch)
     return {
-      items: { ...before, repository: before.repository ?? "unknown", lastFailure: at, failure: other },
-      failure: other,
+      items: { ...before, repository: before.repository ?? "unknown", lastFailure: at, failure: mismatch },
+      failure: mismatch,
       warning: undefined,
     };
   const fallback =
@@ -85,10 +85,10 @@ export function outcome(
   ]
     .flatMap((text) => (text ?? "").split("\n"))
     .filter(Boolean);
-  const warning = warnings.length > 0 ? [...new Set(warnings)].join("; ").slice(0, LONGEST_REASON) : undefined;
-  const snapshots = parseSnapshots(run.read("local"));
+  const warning = warnings.length > 0 ? [...new Set(warnings)].join("; ").slice(0, MAX_REASON_LENGTH) : undefined;
+  const snapshots = parseSnapshotTable(run.read("local"));
   const stream = line("stream");
-  const items = defined({
+  const items = omitUndefined({
     ...before,
     recoveryPoint: line("point"),
     lastSuccess: at,
@@ -101,7 +101,7 @@ export function outcome(
       .join(" "),
     node,
     dataNode,
-    base: latest(snapshots.map(({ started }) => started)),
+    base: latestTime(snapshots.map(({ started }) => started)),
     stream,
     recoverableFrom: stream && recoverableFrom(snapshots, stream),
     warning,
@@ -111,27 +111,31 @@ export function outcome(
   return { items, failure: undefined, warning };
 }
 
-function defined(items: Record<string, string | undefined>): Items {
-  return Object.fromEntries(Object.entries(items).filter(([, value]) => value !== undefined)) as Items;
+function omitUndefined(items: Record<string, string | undefined>): StatusItems {
+  return Object.fromEntries(Object.entries(items).filter(([, value]) => value !== undefined)) as StatusItems;
 }
 
 /**
  * Returns the expected restic repository id for each node that has stored a backup. Returns none after the data node
  * has changed, because a node may have been replaced. Earlier releases recorded only the backup node's id, or no id.
  */
-function expectedRepositories(before: Items, dataNode: string, backupNode: string): Record<string, string> {
+function expectedRepositories(before: StatusItems, dataNode: string, backupNode: string): Record<string, string> {
   if (!before.lastSuccess || (before.dataNode ?? dataNode) !== dataNode) return {};
   if (before.repositories) return Object.fromEntries(before.repositories.split(" ").map((entry) => entry.split("=")));
-  return { [backupNode]: before.repository ?? UNRECORDED };
+  return { [backupNode]: before.repository ?? UNRECORDED_REPOSITORY_ID };
 }
 
 /**
  * Returns a failure message if this run used a different restic repository than the node's earlier runs, for example
  * because the disk is not mounted. Returns undefined if the operator has accepted the new repository.
  */
-function otherRepository(run: Run, expected: string | undefined, repository: string): string | undefined {
+function repositoryMismatchMessage(
+  run: BackupRun,
+  expected: string | undefined,
+  repository: string,
+): string | undefined {
   if (expected === undefined || expected === repository || run.read("accepted") !== undefined) return undefined;
-  if (expected === UNRECORDED && run.read("new-repository") === undefined) return undefined;
+  if (expected === UNRECORDED_REPOSITORY_ID && run.read("new-repository") === undefined) return undefined;
   return (
     `the repository on the volume gvfx-backup is not the one that earlier runs used ` +
     `(it is ${repository.slice(0, 8) || "unknown"}, it was ${expected.slice(0, 8)}): ` +
@@ -139,9 +143,9 @@ function otherRepository(run: Run, expected: string | undefined, repository: str
   );
 }
 
-function reason(run: Run): string {
-  const said = run.read("failed")?.trim();
-  if (said) return said.slice(0, LONGEST_REASON);
+function failureReason(run: BackupRun): string {
+  const recordedFailure = run.read("failed")?.trim();
+  if (recordedFailure) return recordedFailure.slice(0, MAX_REASON_LENGTH);
   if (run.read("plan") === undefined)
     return "the run ended before it stored anything: see the logs of the tasks restic and collect";
   if (run.read("dumped") === undefined) return "the dump of Postgres did not finish: see the log of the task database";
@@ -150,21 +154,35 @@ function reason(run: Run): string {
 }
 
 /** Updates the backup status, then sends any alerts and the heartbeat. Returns whether the run succeeded. */
-export async function report(run: Run, settings: Settings, access: ReportAccess, runtime: Runtime): Promise<boolean> {
-  const status = new Status(settings, access, runtime);
-  const { before, after } = await status.update((items) => outcome(run, items, { ...settings, now: runtime.now() }));
+export async function runReportStep(
+  run: BackupRun,
+  settings: BackupSettings,
+  access: ReportAccess,
+  runtime: StepContext,
+): Promise<boolean> {
+  const status = new StatusVariable(settings, access, runtime);
+  const { before, after } = await status.update((items) =>
+    computeRunOutcome(run, items, { ...settings, now: runtime.now() }),
+  );
   const { failure, warning } = after;
   const failedBefore = (before.lastFailure ?? "") > (before.lastSuccess ?? "");
   // Alert only on the first failure and on recovery. The guardian and the dead man's switch cover the time in between.
   if (failure !== undefined && !failedBefore)
-    await alert(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
+    await sendAlertWithRetries(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
   if (failure === undefined && failedBefore)
-    await alert(settings, access, runtime, "info", "the backup works again", after.items);
+    await sendAlertWithRetries(settings, access, runtime, "info", "the backup works again", after.items);
   if (warning !== undefined && warning !== before.warning)
-    await alert(settings, access, runtime, "warning", `the backup is incomplete: ${warning}`, after.items);
+    await sendAlertWithRetries(
+      settings,
+      access,
+      runtime,
+      "warning",
+      `the backup is incomplete: ${warning}`,
+      after.items,
+    );
   if (failure === undefined && after.items.recoveryPoint !== before.recoveryPoint)
     await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) =>
-      runtime.log(`the dead man's signal cannot be sent: ${describe(error)}`),
+      runtime.log(`the dead man's signal cannot be sent: ${describeError(error)}`),
     );
   runtime.log(
     failure === undefined
@@ -175,26 +193,30 @@ export async function report(run: Run, settings: Settings, access: ReportAccess,
 }
 
 /** The Nomad variable that holds the backup status. Updates use check-and-set, and are retried. */
-class Status {
+class StatusVariable {
   private readonly namespace: string;
   private readonly path: string;
   private readonly nomad: NomadAccess;
   private readonly pauseMs: number;
 
-  constructor({ namespace, statusVariable }: Settings, { nomad }: ReportAccess, { pauseMs = 2_000 }: Runtime) {
+  constructor(
+    { namespace, statusVariable }: BackupSettings,
+    { nomad }: ReportAccess,
+    { pauseMs = 2_000 }: StepContext,
+  ) {
     this.namespace = namespace;
     this.path = statusVariable;
     this.nomad = nomad;
     this.pauseMs = pauseMs;
   }
 
-  async update(change: (items: Items) => RunOutcome): Promise<{ before: Items; after: RunOutcome }> {
+  async update(change: (items: StatusItems) => RunOutcome): Promise<{ before: StatusItems; after: RunOutcome }> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         const read = await this.request("GET", "");
         if (read.status !== 200 && read.status !== 404)
           throw new Error(`Nomad answered ${read.status} to reading ${this.path}`);
-        const variable: NomadVariable | undefined = read.status === 200 ? parsed(read.text) : undefined;
+        const variable: NomadVariable | undefined = read.status === 200 ? tryParseJson(read.text) : undefined;
         const before = variable?.Items ?? {};
         const after = change(before);
         const written = await this.request(
@@ -208,28 +230,28 @@ class Status {
           );
         return { before, after };
       } catch (error) {
-        if (attempt === TRIES) throw error;
+        if (attempt === MAX_ATTEMPTS) throw error;
         await new Promise((resolve) => setTimeout(resolve, this.pauseMs * attempt));
       }
     }
   }
 
-  private request(method: string, query: string, body?: string): Promise<Answer> {
+  private request(method: string, query: string, body?: string): Promise<HttpResponse> {
     const { socketPath, address, token } = this.nomad;
-    return call(
+    return sendHttpRequest(
       `${socketPath ? "http://nomad" : address}/v1/var/${this.path}?namespace=${encodeURIComponent(this.namespace)}${query}`,
-      { method, headers: { "x-nomad-token": token }, body, socketPath, timeoutMs: TIMEOUT_MS },
+      { method, headers: { "x-nomad-token": token }, body, socketPath, timeoutMs: NOMAD_TIMEOUT_MS },
     );
   }
 }
 
-async function alert(
-  { environment, namespace, alerts }: Settings,
+async function sendAlertWithRetries(
+  { environment, namespace, alerts }: BackupSettings,
   { alertSecrets }: ReportAccess,
-  { now, log, pauseMs = 2_000 }: Runtime,
+  { now, log, pauseMs = 2_000 }: StepContext,
   severity: string,
   summary: string,
-  items: Items,
+  items: StatusItems,
 ): Promise<void> {
   const body = {
     source: "gvfx-backup",
@@ -242,12 +264,14 @@ async function alert(
     ...items,
   };
   // Retry a failed delivery, because later runs do not repeat the alert.
-  for (let attempt = 1; attempt <= TRIES; attempt += 1) {
+  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
     try {
       return await sendAlert(alerts, alertSecrets, body);
     } catch (error) {
-      log(`the alert cannot be delivered${attempt < TRIES ? ", and is sent again" : ""}: ${describe(error)}`);
-      if (attempt < TRIES) await new Promise((resolve) => setTimeout(resolve, pauseMs * attempt));
+      log(
+        `the alert cannot be delivered${attempt < MAX_ATTEMPTS ? ", and is sent again" : ""}: ${describeError(error)}`,
+      );
+      if (attempt < MAX_ATTEMPTS) await new Promise((resolve) => setTimeout(resolve, pauseMs * attempt));
     }
   }
 }

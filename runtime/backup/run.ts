@@ -1,10 +1,10 @@
 /** Settings of a backup run, and the shared folder through which the run's tasks exchange results. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DestinationSettings } from "../guardian/destination";
+import type { DestinationSettings } from "../guardian/alert-destination";
 
 /** Settings that the gvfx-backup job passes to its `collect` and `report` tasks. */
-export interface Settings {
+export interface BackupSettings {
   environment: string;
   /** Nomad namespace. */
   namespace: string;
@@ -16,7 +16,7 @@ export interface Settings {
   /** Timeout of one backup step, such as the Postgres dump. */
   stepMs: number;
   /** Whether Consul and Vault snapshots are permitted. `vault` is absent in an environment without Vault. */
-  clusterSnapshots: { consul: Permission; vault?: Permission & { address?: string; caFile?: string } };
+  clusterSnapshots: { consul: SnapshotPermission; vault?: SnapshotPermission & { address?: string; caFile?: string } };
   /** Disk space that a run must leave free on its node. */
   reserveBytes: number;
   /** Name of the node that runs Postgres and MinIO. When it changes, backups move to another node's volume. */
@@ -31,7 +31,7 @@ export interface Settings {
 }
 
 /** Whether the environment permits snapshots of a cluster, and if not, why. */
-export interface Permission {
+export interface SnapshotPermission {
   permitted: boolean;
   reason?: string;
 }
@@ -44,14 +44,14 @@ export interface NomadAccess {
 }
 
 /** Clock, logger and initial retry delay of a backup step. */
-export interface Runtime {
+export interface StepContext {
   now: () => number;
   log: (message: string) => void;
   pauseMs?: number;
 }
 
 /** The folder shared by the tasks of one backup run. Tasks report their results as step files in `steps/`. */
-export class Run {
+export class BackupRun {
   private readonly steps: string;
 
   /** @param folder the tasks' shared folder, NOMAD_ALLOC_DIR/data */
@@ -83,7 +83,7 @@ export class Run {
   }
 
   /** Parses a step file of `name=value` lines. Returns undefined if the file does not exist yet. */
-  facts(name: string): Record<string, string> | undefined {
+  readKeyValues(name: string): Record<string, string> | undefined {
     const text = this.read(name);
     return text === undefined
       ? undefined

@@ -4,13 +4,13 @@ import * as https from "node:https";
 import { AwsV4Signer } from "aws4fetch";
 
 /** Number of versions requested per listing page, which is the maximum that S3 allows. */
-const PAGE = 1000;
+const PAGE_SIZE = 1000;
 /** Idle timeout after which a connection to MinIO is considered lost. MinIO normally responds without delay. */
-const SILENCE_MS = 60_000;
-const LONGEST_ANSWER = 16 * 2 ** 20;
+const IDLE_TIMEOUT_MS = 60_000;
+const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
 
 /** An entry of a ListObjectVersions response: an object version or a delete marker. */
-export interface Version {
+export interface ListedVersion {
   key: string;
   versionId: string;
   latest: boolean;
@@ -21,19 +21,19 @@ export interface Version {
   size: number;
 }
 
-type VersionReference = Pick<Version, "key" | "versionId">;
+type VersionReference = Pick<ListedVersion, "key" | "versionId">;
 
-export interface S3Key {
+export interface S3Credentials {
   keyId: string;
   secret: string;
 }
 
-export interface S3Access extends S3Key {
+export interface S3Access extends S3Credentials {
   endpoint: string;
 }
 
 /** Decodes the entities and character references in an XML element's text. */
-function decoded(text: string): string {
+function decodeXmlEntities(text: string): string {
   return text.replace(
     /&(?:lt|gt|quot|apos|amp|#(\d+)|#x([0-9a-fA-F]+));/g,
     (entity, decimal?: string, hex?: string) => {
@@ -52,44 +52,44 @@ function decoded(text: string): string {
   );
 }
 
-function element(xml: string, name: string): string | undefined {
+function readXmlElement(xml: string, name: string): string | undefined {
   const found = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml);
-  return found ? decoded(found[1]) : undefined;
+  return found ? decodeXmlEntities(found[1]) : undefined;
 }
 
-const unescaped = (text: string): string => decodeURIComponent(text.replaceAll("+", "%20"));
+const decodeUrlEncodedKey = (text: string): string => decodeURIComponent(text.replaceAll("+", "%20"));
 
 /** Parses one page of a ListObjectVersions response. Its entries are flat, so no XML parser is needed. */
-export function parsePage(xml: string): { versions: Version[]; next: VersionReference | undefined } {
+export function parseVersionListing(xml: string): { versions: ListedVersion[]; next: VersionReference | undefined } {
   if (!xml.includes("<ListVersionsResult")) throw new Error("MinIO returned an invalid version listing");
   // The request specifies URL encoding, because XML cannot represent every character of a key. A server that does not
   // support URL encoding omits `EncodingType`.
-  const inUrlEncoding = element(xml, "EncodingType") === "url";
+  const inUrlEncoding = readXmlElement(xml, "EncodingType") === "url";
   const keyOf = (body: string, name: string) => {
-    const text = element(body, name);
-    return text !== undefined && inUrlEncoding ? unescaped(text) : text;
+    const text = readXmlElement(body, name);
+    return text !== undefined && inUrlEncoding ? decodeUrlEncodedKey(text) : text;
   };
   const versions = [...xml.matchAll(/<(Version|DeleteMarker)>(.*?)<\/\1>/gs)].map(([, kind, body]) => {
     const key = keyOf(body, "Key");
-    const modified = Date.parse(element(body, "LastModified") ?? "");
+    const modified = Date.parse(readXmlElement(body, "LastModified") ?? "");
     if (key === undefined || Number.isNaN(modified)) throw new Error("MinIO listed a version without a key or a time");
     return {
       key,
-      versionId: element(body, "VersionId") ?? "null",
-      latest: element(body, "IsLatest") === "true",
+      versionId: readXmlElement(body, "VersionId") ?? "null",
+      latest: readXmlElement(body, "IsLatest") === "true",
       marker: kind === "DeleteMarker",
       modified,
-      size: Number(element(body, "Size") ?? 0),
+      size: Number(readXmlElement(body, "Size") ?? 0),
     };
   });
-  if (element(xml, "IsTruncated") !== "true") return { versions, next: undefined };
+  if (readXmlElement(xml, "IsTruncated") !== "true") return { versions, next: undefined };
   const key = keyOf(xml, "NextKeyMarker");
   if (key === undefined) throw new Error("MinIO truncated its version listing without a continuation marker");
-  return { versions, next: { key, versionId: element(xml, "NextVersionIdMarker") ?? "" } };
+  return { versions, next: { key, versionId: readXmlElement(xml, "NextVersionIdMarker") ?? "" } };
 }
 
 /** Percent-encodes each path segment of an object key, and keeps the slashes. */
-const encodedKey = (path: string): string =>
+const encodeObjectKey = (path: string): string =>
   path
     .split("/")
     .map((part) =>
@@ -97,7 +97,7 @@ const encodedKey = (path: string): string =>
     )
     .join("/");
 
-export class S3 {
+export class S3Client {
   readonly endpoint: string;
   private readonly keyId: string;
   private readonly secret: string;
@@ -127,7 +127,7 @@ export class S3 {
   }
 
   async put(bucket: string, key: string, body: string): Promise<void> {
-    await text(await this.#request("PUT", `/${bucket}/${encodedKey(key)}`, body));
+    await readResponseText(await this.#request("PUT", `/${bucket}/${encodeObjectKey(key)}`, body));
   }
 
   async #request(method: string, pathAndQuery: string, body?: string): Promise<http.IncomingMessage> {
@@ -143,19 +143,19 @@ export class S3 {
     if (body !== undefined) headers.set("content-length", String(Buffer.byteLength(body)));
     this.signal?.throwIfAborted();
     return new Promise((resolve, reject) => {
-      const sent = this.transport.request(
+      const clientRequest = this.transport.request(
         url,
-        { method, headers: Object.fromEntries(headers), agent: this.agent, timeout: SILENCE_MS },
-        (answer) => {
-          if (answer.statusCode === 200) return resolve(answer);
-          text(answer).then(
+        { method, headers: Object.fromEntries(headers), agent: this.agent, timeout: IDLE_TIMEOUT_MS },
+        (response) => {
+          if (response.statusCode === 200) return resolve(response);
+          readResponseText(response).then(
             (xml) =>
               reject(
                 Object.assign(
                   new Error(
-                    `MinIO at ${this.endpoint} answered ${answer.statusCode}${element(xml, "Code") ? ` (${element(xml, "Code")}: ${element(xml, "Message") ?? ""})` : ""}`,
+                    `MinIO at ${this.endpoint} answered ${response.statusCode}${readXmlElement(xml, "Code") ? ` (${readXmlElement(xml, "Code")}: ${readXmlElement(xml, "Message") ?? ""})` : ""}`,
                   ),
-                  { status: answer.statusCode },
+                  { status: response.statusCode },
                 ),
               ),
             reject,
@@ -164,66 +164,70 @@ export class S3 {
       );
       const cancel = (reason: Error) => {
         reject(reason);
-        sent.destroy(reason);
+        clientRequest.destroy(reason);
       };
       this.#cancels.add(cancel);
-      sent.once("close", () => this.#cancels.delete(cancel));
-      sent.once("timeout", () => cancel(new Error(`MinIO at ${this.endpoint} was silent for ${SILENCE_MS / 1000} s`)));
-      sent.on("error", reject);
-      sent.end(body);
+      clientRequest.once("close", () => this.#cancels.delete(cancel));
+      clientRequest.once("timeout", () =>
+        cancel(new Error(`MinIO at ${this.endpoint} was silent for ${IDLE_TIMEOUT_MS / 1000} s`)),
+      );
+      clientRequest.on("error", reject);
+      clientRequest.end(body);
     });
   }
 
   /** Returns whether the bucket has versioning enabled, and therefore retains deleted objects. */
-  async versioned(bucket: string): Promise<boolean> {
-    return element(await text(await this.get(`/${bucket}?versioning=`)), "Status") === "Enabled";
+  async isVersioned(bucket: string): Promise<boolean> {
+    return readXmlElement(await readResponseText(await this.get(`/${bucket}?versioning=`)), "Status") === "Enabled";
   }
 
   /** Yields each key of a bucket, in byte order, with its versions, newest first. */
-  async *keys(bucket: string): AsyncGenerator<{ key: string; versions: Version[] }> {
-    let held: Version[] = [];
+  async *listVersionsByKey(bucket: string): AsyncGenerator<{ key: string; versions: ListedVersion[] }> {
+    let carriedOver: ListedVersion[] = [];
     let from: VersionReference | undefined;
     do {
       const query = new URLSearchParams({
         "encoding-type": "url",
-        "max-keys": String(PAGE),
+        "max-keys": String(PAGE_SIZE),
         versions: "",
         ...(from ? { "key-marker": from.key, "version-id-marker": from.versionId } : {}),
       });
-      const page = parsePage(await text(await this.get(`/${bucket}?${query.toString().replaceAll("+", "%20")}`)));
+      const page = parseVersionListing(
+        await readResponseText(await this.get(`/${bucket}?${query.toString().replaceAll("+", "%20")}`)),
+      );
       if (page.next && page.versions.length === 0)
         throw new Error(`MinIO returned an empty, truncated listing of ${bucket}`);
-      const byKey = new Map<string, Version[]>();
-      for (const version of [...held, ...page.versions])
+      const byKey = new Map<string, ListedVersion[]>();
+      for (const version of [...carriedOver, ...page.versions])
         byKey.set(version.key, [...(byKey.get(version.key) ?? []), version]);
-      const keys = [...byKey.keys()].sort(byBytes);
+      const keys = [...byKey.keys()].sort(compareByBytes);
       // Hold back the last key, because its versions may continue on the next page.
-      held = page.next ? (byKey.get(keys[keys.length - 1]) ?? []) : [];
+      carriedOver = page.next ? (byKey.get(keys[keys.length - 1]) ?? []) : [];
       for (const key of page.next ? keys.slice(0, -1) : keys)
-        yield { key, versions: newestFirst(byKey.get(key) ?? []) };
+        yield { key, versions: sortNewestFirst(byKey.get(key) ?? []) };
       from = page.next;
     } while (from);
   }
 
-  object(bucket: string, { key, versionId }: VersionReference): Promise<http.IncomingMessage> {
-    return this.get(`/${bucket}/${encodedKey(key)}?versionId=${encodeURIComponent(versionId)}`);
+  getObject(bucket: string, { key, versionId }: VersionReference): Promise<http.IncomingMessage> {
+    return this.get(`/${bucket}/${encodeObjectKey(key)}?versionId=${encodeURIComponent(versionId)}`);
   }
 }
 
-export function byBytes(a: string, b: string): number {
+export function compareByBytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
-function newestFirst(versions: Version[]): Version[] {
+function sortNewestFirst(versions: ListedVersion[]): ListedVersion[] {
   return [...versions].sort((a, b) => Number(b.latest) - Number(a.latest) || b.modified - a.modified);
 }
 
-async function text(answer: http.IncomingMessage): Promise<string> {
+async function readResponseText(response: http.IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
-  for await (const chunk of answer) {
+  for await (const chunk of response) {
     size += chunk.length;
-    if (size > LONGEST_ANSWER) throw new Error(`MinIO's answer exceeds ${LONGEST_ANSWER} bytes`);
+    if (size > MAX_RESPONSE_BYTES) throw new Error(`MinIO's answer exceeds ${MAX_RESPONSE_BYTES} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString("utf8");

@@ -4,7 +4,7 @@ import { open, rename } from "node:fs/promises";
 import { join } from "node:path";
 
 /** Returns a file's trimmed content, or undefined if the file is missing or empty. */
-export function readValue(folder: string, name: string): string | undefined {
+export function readTrimmedFile(folder: string, name: string): string | undefined {
   try {
     return readFileSync(join(folder, name), "utf8").trim() || undefined;
   } catch (error) {
@@ -13,8 +13,8 @@ export function readValue(folder: string, name: string): string | undefined {
   }
 }
 
-export function currentStream(streamsFolder: string): { id: string; folder: string } | undefined {
-  const id = readValue(streamsFolder, "current");
+export function readCurrentStream(streamsFolder: string): { id: string; folder: string } | undefined {
+  const id = readTrimmedFile(streamsFolder, "current");
   if (id === undefined) return undefined;
   if (!/^[0-9a-z]+$/.test(id))
     throw new Error(

@@ -4,27 +4,27 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { sendAlert, type Secrets } from "../guardian/destination";
-import { call, describe, parsed } from "../guardian/http";
+import { sendAlert, type AlertSecrets } from "../guardian/alert-destination";
+import { sendHttpRequest, describeError, tryParseJson } from "../guardian/http";
 import type { MirrorSettings } from "./mirror-settings";
 import type { NomadAccess } from "./run";
-import { currentStream, readValue, replaceFile } from "./stream-files";
+import { readCurrentStream, readTrimmedFile, replaceFile } from "./stream-files";
 
-const TICK_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 /** Delay before a failed supervisor action is retried. Long enough for the rate limits of the alert destinations. */
-const RETRY_MS = 5_000;
+const RETRY_DELAY_MS = 5_000;
 /** Interval between status updates. Must match STREAM_REPORT_SECONDS in contracts/backup-stream.ts. */
-export const REPORT_MS = 10_000;
+export const REPORT_INTERVAL_MS = 10_000;
 /** Timeout of a Nomad request. Shorter than REPORT_INTERVAL_MS, so that a lost request skips only one status update. */
 const NOMAD_TIMEOUT_MS = 5_000;
 /** Age above which the recovery point counts as stalled. A healthy stream's is a few seconds old. */
-const STALLED_MS = 10_000;
+const STALL_THRESHOLD_MS = 10_000;
 /** Initial delay between a forced run that produced no base backup and the next forced run. Doubles each time. */
 const FIRST_BACKOFF_MS = 60_000;
 /** Maximum delay between forced backup runs. Within this time, the job's own schedule has also started a run. */
-const LONGEST_BACKOFF_MS = 1_800_000;
+const MAX_BACKOFF_MS = 1_800_000;
 /** File in the streams folder that records the alerts already sent, so that a restart does not repeat them. */
-const ALERTED_FILE = "alerted.json";
+const SENT_ALERTS_FILE = "alerted.json";
 
 /** Items of the stream's status variable in Nomad. The fields are documented in contracts/backup-stream.ts. */
 export interface StreamStatus {
@@ -45,12 +45,12 @@ export interface JobStub {
   Stop: boolean;
 }
 
-export interface Access {
+export interface SupervisorAccess {
   nomad: NomadAccess;
-  alertSecrets: Secrets;
+  alertSecrets: AlertSecrets;
 }
 
-export interface Runtime {
+export interface SupervisorContext {
   now: () => number;
   log: (message: string) => void;
   mirrorProblem: () => string | undefined;
@@ -62,70 +62,70 @@ interface SentAlerts {
   late?: boolean;
 }
 
-export class Supervisor {
+export class StreamSupervisor {
   #published = { at: -Infinity, phase: "" };
-  #force = { notBefore: -Infinity, backoffMs: 0 };
-  #alerted: SentAlerts | undefined;
+  #forcedRunBackoff = { notBefore: -Infinity, backoffMs: 0 };
+  #sentAlerts: SentAlerts | undefined;
   /**
    * The latest write of SENT_ALERTS_FILE. Writes are chained, because the break alert and the lag alert share the file.
    */
-  #saving = Promise.resolve();
+  #pendingWrite = Promise.resolve();
   /**
    * Time from which the backup lag is measured: the latest of this process's start, the newest recovery point, and the
    * last time that the data plane was found down.
    */
-  #excusedUntil: number;
+  #lagStart: number;
 
   constructor(
     private readonly settings: MirrorSettings,
-    private readonly access: Access,
-    private readonly runtime: Runtime,
+    private readonly access: SupervisorAccess,
+    private readonly runtime: SupervisorContext,
   ) {
-    this.#excusedUntil = runtime.now();
+    this.#lagStart = runtime.now();
   }
 
   /** Runs each supervisor action in its own loop, so that a Nomad outage does not delay alerts, and vice versa. */
   async run(): Promise<void> {
     await Promise.all([
-      this.#repeat("the status cannot be published", () => this.publish()),
-      this.#repeat("the broken WAL chain cannot be alerted", () => this.alertBreak()),
-      this.#repeat("the lag cannot be alerted", () => this.alertLag()),
-      this.#repeat("the base backup cannot be started", () => this.ensureBase()),
+      this.#repeat("the status cannot be published", () => this.publishStatus()),
+      this.#repeat("the broken WAL chain cannot be alerted", () => this.alertOnChainBreak()),
+      this.#repeat("the lag cannot be alerted", () => this.alertOnLag()),
+      this.#repeat("the base backup cannot be started", () => this.ensureBaseBackup()),
     ]);
   }
 
   status(): StreamStatus {
     const { streamsFolder } = this.settings;
     const now = this.runtime.now();
-    const [, brokenAt, broken] = /^(\S+)\s*(.*)/.exec(readValue(streamsFolder, "broken") ?? "") ?? [];
+    const [, brokenAt, broken] = /^(\S+)\s*(.*)/.exec(readTrimmedFile(streamsFolder, "broken") ?? "") ?? [];
     const common = { reportedAt: new Date(now).toISOString(), brokenAt, broken };
-    const stream = currentStream(streamsFolder);
-    const receiverProblem = readValue(streamsFolder, "problem");
+    const stream = readCurrentStream(streamsFolder);
+    const receiverProblem = readTrimmedFile(streamsFolder, "problem");
     if (!stream) return { ...common, problem: receiverProblem ?? "no stream has begun: see the log of the task wal" };
-    const time = parsed<{ time?: string }>(readValue(stream.folder, "mark.json") ?? "")?.time;
+    const time = tryParseJson<{ time?: string }>(readTrimmedFile(stream.folder, "mark.json") ?? "")?.time;
     const until = Number.isNaN(Date.parse(time ?? "")) ? undefined : time;
-    const ended = readValue(stream.folder, "ended");
-    const stalled = (at: string | undefined) => !(now - Date.parse(at ?? "") <= STALLED_MS);
+    const ended = readTrimmedFile(stream.folder, "ended");
+    const stalled = (at: string | undefined) => !(now - Date.parse(at ?? "") <= STALL_THRESHOLD_MS);
     let problem =
       receiverProblem ?? (ended === undefined ? this.runtime.mirrorProblem() : `the stream has ended: ${ended}`);
     if (stalled(until))
-      problem ??= stalled(readValue(stream.folder, "objects-until"))
+      problem ??= stalled(readTrimmedFile(stream.folder, "objects-until"))
         ? "objects are still being downloaded: see the log of the task mirror"
         : "WAL is not being received: see the log of the task wal";
-    return { ...common, stream: stream.id, until, base: readValue(stream.folder, "base"), problem };
+    return { ...common, stream: stream.id, until, base: readTrimmedFile(stream.folder, "base"), problem };
   }
 
   /**
    * Writes the stream's status to its Nomad variable every REPORT_INTERVAL_MS, and immediately when a stream begins,
    * breaks, or gets its first recovery point or a base backup.
    */
-  async publish(): Promise<void> {
+  async publishStatus(): Promise<void> {
     const { namespace, statusVariable } = this.settings;
     const status = this.status();
     const phase = JSON.stringify([status.stream, status.until !== undefined, status.base, status.brokenAt]);
     const at = this.runtime.now();
-    if (phase === this.#published.phase && Math.abs(at - this.#published.at) < REPORT_MS) return;
-    await this.#nomad("PUT", `var/${statusVariable}`, {
+    if (phase === this.#published.phase && Math.abs(at - this.#published.at) < REPORT_INTERVAL_MS) return;
+    await this.#requestNomad("PUT", `var/${statusVariable}`, {
       body: { Namespace: namespace, Path: statusVariable, Items: status },
     });
     this.#published = { at, phase };
@@ -135,32 +135,32 @@ export class Supervisor {
    * Sends one critical alert per break in the WAL chain. The WAL receiver records only unexpected breaks, so neither
    * the first stream nor a new stream after a restore causes an alert.
    */
-  async alertBreak(): Promise<void> {
+  async alertOnChainBreak(): Promise<void> {
     const status = this.status();
-    if (status.brokenAt === undefined || status.brokenAt === this.#readAlerted().brokenAt) return;
+    if (status.brokenAt === undefined || status.brokenAt === this.#readSentAlerts().brokenAt) return;
     await this.#alert(
       "critical",
       `the WAL chain broke at ${status.brokenAt}: ${status.broken}. Newer writes cannot be restored until the next base backup, which starts by itself. See docs/guides/backup.md`,
       status,
     );
-    await this.#recordAlerted({ brokenAt: status.brokenAt });
+    await this.#recordSentAlert({ brokenAt: status.brokenAt });
   }
 
   /** Sends one critical alert when the backup lag exceeds `maxLagMs`, and an info alert when the stream catches up. */
-  async alertLag(): Promise<void> {
+  async alertOnLag(): Promise<void> {
     const { maxLagMs } = this.settings;
     const status = this.status();
     const now = this.runtime.now();
     const mark = status.until === undefined ? -Infinity : Date.parse(status.until);
-    this.#excusedUntil = Math.max(this.#excusedUntil, mark);
-    if (this.#readAlerted().late) {
-      if (now - mark > Math.min(STALLED_MS, maxLagMs)) return;
+    this.#lagStart = Math.max(this.#lagStart, mark);
+    if (this.#readSentAlerts().late) {
+      if (now - mark > Math.min(STALL_THRESHOLD_MS, maxLagMs)) return;
       await this.#alert("info", "continuous backup has caught up", status);
-      return this.#recordAlerted({ late: false });
+      return this.#recordSentAlert({ late: false });
     }
-    if (now - this.#excusedUntil <= Math.min(STALLED_MS, maxLagMs)) return;
-    if (await this.#dataPlaneDown()) this.#excusedUntil = now;
-    if (now - this.#excusedUntil <= maxLagMs) return;
+    if (now - this.#lagStart <= Math.min(STALL_THRESHOLD_MS, maxLagMs)) return;
+    if (await this.#isDataPlaneDown()) this.#lagStart = now;
+    if (now - this.#lagStart <= maxLagMs) return;
     const age =
       status.until === undefined
         ? "continuous backup has no recovery point"
@@ -170,28 +170,28 @@ export class Supervisor {
       `${age}: if the data node is lost, so is everything written since. ${status.problem ?? "See docs/guides/backup.md"}`,
       status,
     );
-    await this.#recordAlerted({ late: true });
+    await this.#recordSentAlert({ late: true });
   }
 
   /** Forces a run of the periodic backup job if the stream has a recovery point but no base backup. */
-  async ensureBase(): Promise<void> {
+  async ensureBaseBackup(): Promise<void> {
     const { backupJob } = this.settings;
-    if (this.status().base !== undefined) this.#force = { notBefore: -Infinity, backoffMs: 0 };
+    if (this.status().base !== undefined) this.#forcedRunBackoff = { notBefore: -Infinity, backoffMs: 0 };
     if (!this.#needsBase()) return;
-    const jobs = await this.#jobs(backupJob);
+    const jobs = await this.#listJobs(backupJob);
     const now = this.runtime.now();
     // Check for an active run first, because Nomad ignores prohibit_overlap for a forced run.
     if (jobs.some(({ ParentID, Status }) => ParentID === backupJob && Status !== "dead"))
-      this.#force.notBefore = now + this.#force.backoffMs;
+      this.#forcedRunBackoff.notBefore = now + this.#forcedRunBackoff.backoffMs;
     else if (
-      now >= this.#force.notBefore &&
+      now >= this.#forcedRunBackoff.notBefore &&
       jobs.some(({ ID, Stop }) => ID === backupJob && !Stop) &&
       this.#needsBase()
     ) {
       // Increase the backoff before sending the request, because a run may start even if the response is lost.
-      const backoffMs = Math.min(this.#force.backoffMs * 2 || FIRST_BACKOFF_MS, LONGEST_BACKOFF_MS);
-      this.#force = { notBefore: now + backoffMs, backoffMs };
-      await this.#nomad("POST", `job/${backupJob}/periodic/force`);
+      const backoffMs = Math.min(this.#forcedRunBackoff.backoffMs * 2 || FIRST_BACKOFF_MS, MAX_BACKOFF_MS);
+      this.#forcedRunBackoff = { notBefore: now + backoffMs, backoffMs };
+      await this.#requestNomad("POST", `job/${backupJob}/periodic/force`);
       this.runtime.log(`started a run of ${backupJob}: the stream has no base backup`);
     }
   }
@@ -208,24 +208,25 @@ export class Supervisor {
    * Returns whether a data-plane job is down, which suppresses the lag alert: a restore stops these jobs on purpose,
    * and an outage has its own alerts. A job counts as running if the Nomad request fails.
    */
-  async #dataPlaneDown(): Promise<boolean> {
+  async #isDataPlaneDown(): Promise<boolean> {
     const down = async (id: string) =>
-      !(await this.#jobs(id)).some(({ ID, Status, Stop }) => ID === id && Status === "running" && !Stop);
+      !(await this.#listJobs(id)).some(({ ID, Status, Stop }) => ID === id && Status === "running" && !Stop);
     return (await Promise.all(this.settings.dataJobs.map((id) => down(id).catch(() => false)))).includes(true);
   }
 
-  #readAlerted(): SentAlerts {
-    return (this.#alerted ??= parsed<SentAlerts>(readValue(this.settings.streamsFolder, ALERTED_FILE) ?? "") ?? {});
+  #readSentAlerts(): SentAlerts {
+    return (this.#sentAlerts ??=
+      tryParseJson<SentAlerts>(readTrimmedFile(this.settings.streamsFolder, SENT_ALERTS_FILE) ?? "") ?? {});
   }
 
   /** Records a sent alert in memory first and then on disk, so that a full disk does not cause repeated alerts. */
-  async #recordAlerted(change: SentAlerts): Promise<void> {
-    this.#alerted = { ...this.#readAlerted(), ...change };
-    const file = join(this.settings.streamsFolder, ALERTED_FILE);
-    this.#saving = this.#saving
-      .then(() => replaceFile(file, [Buffer.from(JSON.stringify(this.#alerted))]))
-      .catch((error) => this.runtime.log(`a restart will repeat the alert: ${describe(error)}`));
-    await this.#saving;
+  async #recordSentAlert(change: SentAlerts): Promise<void> {
+    this.#sentAlerts = { ...this.#readSentAlerts(), ...change };
+    const file = join(this.settings.streamsFolder, SENT_ALERTS_FILE);
+    this.#pendingWrite = this.#pendingWrite
+      .then(() => replaceFile(file, [Buffer.from(JSON.stringify(this.#sentAlerts))]))
+      .catch((error) => this.runtime.log(`a restart will repeat the alert: ${describeError(error)}`));
+    await this.#pendingWrite;
   }
 
   async #alert(severity: string, summary: string, status: StreamStatus): Promise<void> {
@@ -243,18 +244,18 @@ export class Supervisor {
     this.runtime.log(`alerted: ${summary}`);
   }
 
-  async #jobs(prefix: string): Promise<JobStub[]> {
-    return JSON.parse(await this.#nomad("GET", "jobs", { query: { prefix } }));
+  async #listJobs(prefix: string): Promise<JobStub[]> {
+    return JSON.parse(await this.#requestNomad("GET", "jobs", { query: { prefix } }));
   }
 
-  async #nomad(
+  async #requestNomad(
     method: string,
     path: string,
     { query, body }: { query?: Record<string, string>; body?: unknown } = {},
   ): Promise<string> {
     const { socketPath, address, token } = this.access.nomad;
     const url = `${socketPath ? "http://nomad" : address}/v1/${path}?${new URLSearchParams({ namespace: this.settings.namespace, ...query })}`;
-    const { status, text } = await call(url, {
+    const { status, text } = await sendHttpRequest(url, {
       method,
       headers: { "x-nomad-token": token },
       body: JSON.stringify(body),
@@ -268,12 +269,12 @@ export class Supervisor {
     return text;
   }
 
-  async #repeat(failure: string, duty: () => Promise<void>): Promise<never> {
+  async #repeat(failure: string, action: () => Promise<void>): Promise<never> {
     for (let logged: string | undefined; ;) {
-      const problem = await duty().then(() => undefined, describe);
+      const problem = await action().then(() => undefined, describeError);
       if (problem !== undefined && problem !== logged) this.runtime.log(`${failure}: ${problem}`);
       logged = problem;
-      await sleep(problem === undefined ? TICK_MS : RETRY_MS);
+      await sleep(problem === undefined ? POLL_INTERVAL_MS : RETRY_DELAY_MS);
     }
   }
 }

@@ -1,7 +1,7 @@
 /** Formats values and times for the dashboard. */
 import type { Panel } from "../../constructs/metrics/screen";
 
-const UNITS: readonly (readonly [string, number])[] = [
+const DURATION_UNITS: readonly (readonly [string, number])[] = [
   ["d", 86_400],
   ["h", 3600],
   ["min", 60],
@@ -12,28 +12,29 @@ const UNITS: readonly (readonly [string, number])[] = [
 export function formatDuration(seconds: number): string {
   if (seconds > 0 && seconds < 1) return `${Math.round(seconds * 1000)} ms`;
   const whole = Math.round(seconds);
-  const first = UNITS.findIndex(([, size]) => whole >= size);
+  const first = DURATION_UNITS.findIndex(([, size]) => whole >= size);
   if (first < 0) return "0 s";
-  const [[unit, size], next] = UNITS.slice(first);
+  const [[unit, size], next] = DURATION_UNITS.slice(first);
   const rest = next ? Math.floor((whole % size) / next[1]) : 0;
   return `${Math.floor(whole / size)} ${unit}${rest > 0 ? ` ${rest} ${next[0]}` : ""}`;
 }
 
-const DAY: Intl.DateTimeFormatOptions = { month: "short", day: "numeric" };
-const MINUTE: Intl.DateTimeFormatOptions = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
-const SECOND: Intl.DateTimeFormatOptions = { ...MINUTE, second: "2-digit" };
+const DAY_FORMAT: Intl.DateTimeFormatOptions = { month: "short", day: "numeric" };
+const MINUTE_FORMAT: Intl.DateTimeFormatOptions = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
+const SECOND_FORMAT: Intl.DateTimeFormatOptions = { ...MINUTE_FORMAT, second: "2-digit" };
 
 /** Formats a Unix time in seconds as a local date and time. */
-export const formatTime = (at: number): string => new Date(at * 1000).toLocaleString(undefined, { ...DAY, ...SECOND });
+export const formatTime = (at: number): string =>
+  new Date(at * 1000).toLocaleString(undefined, { ...DAY_FORMAT, ...SECOND_FORMAT });
 
 /** Returns time-axis labels for evenly spaced Unix times, with enough precision to distinguish adjacent ticks. */
 export function formatTicks(times: readonly number[]): string[] {
   const spacing = times[1] - times[0];
-  const options = spacing >= 86_400 ? DAY : spacing < 60 ? SECOND : MINUTE;
+  const options = spacing >= 86_400 ? DAY_FORMAT : spacing < 60 ? SECOND_FORMAT : MINUTE_FORMAT;
   return times.map((at) => new Date(at * 1000).toLocaleString(undefined, options));
 }
 
-export const FORMATS: Readonly<Record<Panel["unit"], (value: number) => string>> = {
+export const FORMATTERS_BY_UNIT: Readonly<Record<Panel["unit"], (value: number) => string>> = {
   seconds: formatDuration,
   days: (value) => `${Math.round(value)} d`,
   bytes: (value) => (value < 2 ** 30 ? `${Math.round(value / 2 ** 20)} MiB` : `${(value / 2 ** 30).toFixed(1)} GiB`),

@@ -1,9 +1,19 @@
 /** Draws a dashboard panel's graph with uPlot. */
 import type { Panel } from "../../constructs/metrics/screen";
-import { FORMATS, formatTicks } from "./format";
+import { FORMATTERS_BY_UNIT, formatTicks } from "./format";
 import type { Series, TimelineEvent, TimeWindow } from "./timeline";
 
-const COLOURS = ["#2f6fde", "#e07b00", "#2a9d55", "#c2367f", "#7a5cd6", "#0f97a8", "#9a7a00", "#c0492b", "#6b7688"];
+const SERIES_COLOURS = [
+  "#2f6fde",
+  "#e07b00",
+  "#2a9d55",
+  "#c2367f",
+  "#7a5cd6",
+  "#0f97a8",
+  "#9a7a00",
+  "#c0492b",
+  "#6b7688",
+];
 
 /**
  * Draws a panel's graph with its event markers and alert threshold, and shows the latest value in the panel's heading.
@@ -11,27 +21,27 @@ const COLOURS = ["#2f6fde", "#e07b00", "#2a9d55", "#c2367f", "#7a5cd6", "#0f97a8
  */
 export function drawGraph(
   { title, by, unit, limit }: Panel,
-  found: readonly Series[],
+  seriesList: readonly Series[],
   events: readonly TimelineEvent[],
   { from, to, step }: TimeWindow,
-  place: HTMLElement,
+  container: HTMLElement,
 ): void {
   const times = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => from + index * step);
   const nameOf = ({ metric }: Series) => (by ? (metric[by] ?? "") : "value");
-  const sorted = [...found].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  const sorted = [...seriesList].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
   const names = sorted.map(nameOf);
   const rows = sorted.map(({ values }) => {
     const at = new Map(values.map(([time, value]) => [time, Number(value)]));
     // Draw missing and non-finite values as gaps. For example, the error ratio is NaN while there are no requests.
     return times.map((time) => at.get(time) ?? NaN).map((value) => (Number.isFinite(value) ? value : null));
   });
-  place.previousElementSibling?.replaceChildren(`${title}: ${formatLatest(unit, names, rows)}`);
-  place.replaceChildren();
+  container.previousElementSibling?.replaceChildren(`${title}: ${formatLatestValue(unit, names, rows)}`);
+  container.replaceChildren();
   if (sorted.length === 0) {
-    place.append(Object.assign(document.createElement("p"), { className: "nothing", textContent: "No data" }));
+    container.append(Object.assign(document.createElement("p"), { className: "nothing", textContent: "No data" }));
     return;
   }
-  const format = FORMATS[unit];
+  const format = FORMATTERS_BY_UNIT[unit];
   const style = getComputedStyle(document.documentElement);
   const axis = {
     stroke: style.getPropertyValue("--quiet"),
@@ -45,16 +55,16 @@ export function drawGraph(
     ctx.strokeStyle = style.getPropertyValue("--quiet");
     ctx.setLineDash([2, 4]);
     for (const { at } of events)
-      if (at >= from && at <= to) stroke(ctx, graph.valToPos(at, "x", true), bbox.top, 0, bbox.height);
+      if (at >= from && at <= to) drawLine(ctx, graph.valToPos(at, "x", true), bbox.top, 0, bbox.height);
     if (limit !== undefined && limit <= (graph.scales.y.max ?? 0)) {
       ctx.strokeStyle = style.getPropertyValue("--critical");
       ctx.setLineDash([8, 4]);
-      stroke(ctx, bbox.left, graph.valToPos(limit, "y", true), bbox.width, 0);
+      drawLine(ctx, bbox.left, graph.valToPos(limit, "y", true), bbox.width, 0);
     }
     ctx.restore();
   };
   const options: uPlot.Options = {
-    width: place.clientWidth,
+    width: container.clientWidth,
     height: 160,
     // The right padding leaves room for half of the last time label.
     padding: [10, 30, 0, 0],
@@ -77,7 +87,7 @@ export function drawGraph(
       {},
       ...names.map((label, index) => ({
         label,
-        stroke: COLOURS[index % COLOURS.length],
+        stroke: SERIES_COLOURS[index % SERIES_COLOURS.length],
         width: 1.5,
         points: { size: 3 },
         value: (_: uPlot, value: number | null) => (value === null ? "" : format(value)),
@@ -86,14 +96,14 @@ export function drawGraph(
     ],
     hooks: { draw: [drawMarks] },
   };
-  new uPlot(options, [times, ...rows], place);
+  new uPlot(options, [times, ...rows], container);
 }
 
 /**
  * Formats the worst of the series' latest values for a panel's heading. For a yes/no panel, lists the series whose
  * latest value is yes.
  */
-export function formatLatest(
+export function formatLatestValue(
   unit: Panel["unit"],
   names: readonly string[],
   rows: readonly (number | null)[][],
@@ -101,10 +111,10 @@ export function formatLatest(
   const latest = rows.flatMap((row) => row.at(-1) ?? []);
   if (latest.length === 0) return "unknown";
   if (unit === "yes") return names.filter((_, index) => rows[index].at(-1)).join(", ") || "none";
-  return FORMATS[unit](unit === "days" ? Math.min(...latest) : Math.max(...latest));
+  return FORMATTERS_BY_UNIT[unit](unit === "days" ? Math.min(...latest) : Math.max(...latest));
 }
 
-function stroke(ctx: CanvasRenderingContext2D, x: number, y: number, right: number, down: number): void {
+function drawLine(ctx: CanvasRenderingContext2D, x: number, y: number, right: number, down: number): void {
   ctx.beginPath();
   ctx.moveTo(x, y);
   ctx.lineTo(x + right, y + down);

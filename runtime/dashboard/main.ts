@@ -2,8 +2,15 @@
 import type { Screen } from "../../constructs/metrics/screen";
 import { formatDuration, formatTime } from "./format";
 import { drawGraph } from "./graph";
-import { judgeState, type Sample } from "./state";
-import { findEvents, fitWindow, SCRAPE_SECONDS, type Series, type TimelineEvent, type TimeWindow } from "./timeline";
+import { buildStatusCards, type Sample } from "./state";
+import {
+  findEvents,
+  fitTimeWindow,
+  SCRAPE_INTERVAL_SECONDS,
+  type Series,
+  type TimelineEvent,
+  type TimeWindow,
+} from "./timeline";
 
 interface Alert {
   state: string;
@@ -11,7 +18,7 @@ interface Alert {
   annotations: Record<string, string>;
 }
 
-const RANGES: Readonly<Record<string, number>> = {
+const TIME_RANGES: Readonly<Record<string, number>> = {
   "1h": 3600,
   "6h": 21_600,
   "24h": 86_400,
@@ -25,16 +32,16 @@ const GRAPH_POINTS = 300;
  */
 const EVENT_POINTS = 10_000;
 const MAX_EVENTS = 12;
-const REFRESH_MS = 30_000;
+const REFRESH_INTERVAL_MS = 30_000;
 /**
  * Timeout of a Prometheus request. Shorter than the refresh interval, so that a hung request does not leave stale data
  * on the page.
  */
-const TIMEOUT_MS = 20_000;
+const REQUEST_TIMEOUT_MS = 20_000;
 
-async function request<Data>(path: string, parameters: Record<string, string> = {}): Promise<Data> {
+async function requestPrometheus<Data>(path: string, parameters: Record<string, string> = {}): Promise<Data> {
   const response = await fetch(`../api/v1/${path}?${new URLSearchParams(parameters)}`, {
-    signal: AbortSignal.timeout(TIMEOUT_MS),
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
   });
   const { status, data, error } = await response.json();
   if (status !== "success") throw new Error(error);
@@ -42,11 +49,11 @@ async function request<Data>(path: string, parameters: Record<string, string> = 
 }
 
 const queryInstant = async (query: string): Promise<Sample[]> =>
-  (await request<{ result: Sample[] }>("query", { query })).result;
+  (await requestPrometheus<{ result: Sample[] }>("query", { query })).result;
 
 const queryRange = async (query: string, { from, to, step }: TimeWindow): Promise<Series[]> =>
   (
-    await request<{ result: Series[] }>("query_range", {
+    await requestPrometheus<{ result: Series[] }>("query_range", {
       query,
       start: String(from),
       end: String(to),
@@ -54,21 +61,21 @@ const queryRange = async (query: string, { from, to, step }: TimeWindow): Promis
     })
   ).result;
 
-function element(tag: string, className: string, ...children: (Node | string)[]): HTMLElement {
+function createElement(tag: string, className: string, ...children: (Node | string)[]): HTMLElement {
   const created = Object.assign(document.createElement(tag), { className });
   created.append(...children);
   return created;
 }
 
-const fill = (id: string, ...children: (Node | string)[]): void =>
+const setChildren = (id: string, ...children: (Node | string)[]): void =>
   document.getElementById(id)?.replaceChildren(...children);
 
-const failure = (error: unknown): HTMLElement =>
-  element(
+const createErrorItem = (error: unknown): HTMLElement =>
+  createElement(
     "li",
     "critical",
     `Unknown: the query to Prometheus failed (${error instanceof Error ? error.message : error}). `,
-    element("code", "", "gvfx status"),
+    createElement("code", "", "gvfx status"),
   );
 
 async function showState(): Promise<void> {
@@ -78,34 +85,41 @@ async function showState(): Promise<void> {
       await queryInstant(query).catch(() => []),
     ]),
   );
-  const cards = judgeState(screen.state, Object.fromEntries(results));
-  fill(
+  const cards = buildStatusCards(screen.state, Object.fromEntries(results));
+  setChildren(
     "state",
     ...cards.map(({ title, level, value, detail }) =>
-      element(
+      createElement(
         "article",
         `card ${level}`,
-        element("h2", "", title),
-        element("span", "level", level),
-        element("p", "value", value),
-        element("p", "detail", detail),
+        createElement("h2", "", title),
+        createElement("span", "level", level),
+        createElement("p", "value", value),
+        createElement("p", "detail", detail),
       ),
     ),
   );
 }
 
 async function showAlerts(): Promise<void> {
-  const alerts = (await request<{ alerts: Alert[] }>("alerts")).alerts;
+  const alerts = (await requestPrometheus<{ alerts: Alert[] }>("alerts")).alerts;
   const items = alerts
     .filter(({ state }) => state === "firing")
     .map(({ labels, annotations: { summary, help } }) =>
-      element("li", labels.severity, `${summary}. `, element("code", "", help)),
+      createElement("li", labels.severity, `${summary}. `, createElement("code", "", help)),
     );
-  fill(
+  setChildren(
     "alerts",
     ...(items.length > 0
       ? items
-      : [element("li", "", "None in Prometheus. For all health checks, run ", element("code", "", "gvfx status"))]),
+      : [
+          createElement(
+            "li",
+            "",
+            "None in Prometheus. For all health checks, run ",
+            createElement("code", "", "gvfx status"),
+          ),
+        ]),
   );
 }
 
@@ -121,70 +135,73 @@ function showEvents(events: readonly TimelineEvent[], { to, step }: TimeWindow):
           : ongoing
             ? ` (${formatDuration(to - at)}, ongoing)`
             : ` (${formatDuration(Math.max(until - at, step))})`;
-      return element("li", "", element("time", "", formatTime(at)), ` ${text}${duration}`);
+      return createElement("li", "", createElement("time", "", formatTime(at)), ` ${text}${duration}`);
     });
-  fill("events", ...(items.length > 0 ? items : [element("li", "", "None in this time range.")]));
+  setChildren("events", ...(items.length > 0 ? items : [createElement("li", "", "None in this time range.")]));
 }
 
 /** Queries and renders the events and graphs of the last `range` seconds. */
 async function showHistory(range: number): Promise<void> {
   const now = Date.now() / 1000;
-  const whole = fitWindow({ now, range, points: EVENT_POINTS });
+  const eventWindow = fitTimeWindow({ now, range, points: EVENT_POINTS });
   const [[first], ...found] = await Promise.all([
-    queryInstant(`min_over_time(min(timestamp(up{job="nomad"}))[${range}s:${SCRAPE_SECONDS}s])`),
-    ...screen.marks.map(async (mark) => findEvents(mark, await queryRange(mark.expr, whole), whole)),
+    queryInstant(`min_over_time(min(timestamp(up{job="nomad"}))[${range}s:${SCRAPE_INTERVAL_SECONDS}s])`),
+    ...screen.marks.map(async (mark) => findEvents(mark, await queryRange(mark.expr, eventWindow), eventWindow)),
   ]);
   const events = found.flat().sort((a, b) => a.at - b.at);
-  const window = fitWindow({ now, range, points: GRAPH_POINTS, firstSample: first && Number(first.value[1]) });
-  const series = await Promise.all(places.map(({ panel }) => queryRange(panel.expr, window)));
+  const window = fitTimeWindow({ now, range, points: GRAPH_POINTS, firstSample: first && Number(first.value[1]) });
+  const series = await Promise.all(panelContainers.map(({ panel }) => queryRange(panel.expr, window)));
   // Discard the results if the operator selected another range while the queries ran.
-  if (range !== RANGES[selectedRange()]) return;
-  showEvents(events, whole);
-  fill(
+  if (range !== TIME_RANGES[selectedRange()]) return;
+  showEvents(events, eventWindow);
+  setChildren(
     "period",
     first ? `Data from ${formatTime(window.from)} to ${formatTime(window.to)}` : "No data in this time range",
   );
-  places.forEach(({ panel, place }, index) => drawGraph(panel, series[index], events, window, place));
+  panelContainers.forEach(({ panel, place: container }, index) =>
+    drawGraph(panel, series[index], events, window, container),
+  );
 }
 
 /** Replaces the event list with a query error, and empties the graphs. `range` is in seconds. */
 function clearHistory(error: unknown, range: number): void {
-  fill("events", failure(error));
-  fill("period");
-  const window = fitWindow({ now: Date.now() / 1000, range, points: GRAPH_POINTS });
-  for (const { panel, place } of places) drawGraph(panel, [], [], window, place);
+  setChildren("events", createErrorItem(error));
+  setChildren("period");
+  const window = fitTimeWindow({ now: Date.now() / 1000, range, points: GRAPH_POINTS });
+  for (const { panel, place: container } of panelContainers) drawGraph(panel, [], [], window, container);
 }
 
 /** Returns the time range selected by the URL fragment, as a key of TIME_RANGES. */
-const selectedRange = (): string => (Object.hasOwn(RANGES, location.hash.slice(1)) ? location.hash.slice(1) : "6h");
+const selectedRange = (): string =>
+  Object.hasOwn(TIME_RANGES, location.hash.slice(1)) ? location.hash.slice(1) : "6h";
 
 async function refresh(): Promise<void> {
   const selected = selectedRange();
-  fill(
+  setChildren(
     "ranges",
-    ...Object.keys(RANGES).map((name) =>
-      Object.assign(element("a", "", name), { href: `#${name}`, ariaCurrent: String(name === selected) }),
+    ...Object.keys(TIME_RANGES).map((name) =>
+      Object.assign(createElement("a", "", name), { href: `#${name}`, ariaCurrent: String(name === selected) }),
     ),
   );
   await Promise.all([
     showState(),
-    showAlerts().catch((error) => fill("alerts", failure(error))),
-    showHistory(RANGES[selected]).catch((error) => clearHistory(error, RANGES[selected])),
+    showAlerts().catch((error) => setChildren("alerts", createErrorItem(error))),
+    showHistory(TIME_RANGES[selected]).catch((error) => clearHistory(error, TIME_RANGES[selected])),
   ]);
   document.querySelector("main")?.setAttribute("aria-busy", "false");
 }
 
 const screen: Screen = await (await fetch("screen.json")).json();
 document.title = `tv-goldviewfx, ${screen.environment}`;
-fill("environment", document.title);
+setChildren("environment", document.title);
 const sections = document.getElementById("sections") as HTMLElement;
-const places = screen.sections.flatMap(({ title, panels }) => {
-  const grid = element("div", "panels");
-  sections.append(element("h2", "", title), grid);
+const panelContainers = screen.sections.flatMap(({ title, panels }) => {
+  const grid = createElement("div", "panels");
+  sections.append(createElement("h2", "", title), grid);
   return panels.map((panel) => {
-    const place = element("div", "");
-    grid.append(element("article", "panel", element("h3", "", panel.title), place));
-    return { panel, place };
+    const container = createElement("div", "");
+    grid.append(createElement("article", "panel", createElement("h3", "", panel.title), container));
+    return { panel, place: container };
   });
 });
 addEventListener("hashchange", refresh);
@@ -195,4 +212,4 @@ new ResizeObserver(([{ contentRect }]) => {
   width = contentRect.width;
   void refresh();
 }).observe(sections);
-setInterval(refresh, REFRESH_MS);
+setInterval(refresh, REFRESH_INTERVAL_MS);

@@ -8,19 +8,19 @@ export interface Sample {
   value: [number, string];
 }
 
-export interface Card {
+export interface StatusCard {
   title: string;
   level: "healthy" | "warning" | "critical" | "unknown";
   value: string;
   detail: string;
 }
 
-export type Judgement = Omit<Card, "title">;
+export type CardStatus = Omit<StatusCard, "title">;
 
 /**
  * Returns the status cards for trading, the worker, the nodes and the backup lag, from the results of `state.queries`.
  */
-export function judgeState(
+export function buildStatusCards(
   state: CurrentState,
   {
     halt = [],
@@ -30,16 +30,16 @@ export function judgeState(
     nodes = [],
     backupLag = [],
   }: Partial<Record<keyof CurrentState["queries"], readonly Sample[]>>,
-): Card[] {
+): StatusCard[] {
   return [
-    { title: "Trading", ...judgeTrading(halt, killSwitch) },
-    { title: "Worker", ...judgeWorker(owner, worker) },
-    { title: "Nodes", ...judgeNodes(state.nodes, nodes) },
-    { title: "Backup lag", ...judgeBackupLag(state.maxLagSeconds, backupLag) },
+    { title: "Trading", ...tradingStatus(halt, killSwitch) },
+    { title: "Worker", ...workerStatus(owner, worker) },
+    { title: "Nodes", ...nodesStatus(state.nodes, nodes) },
+    { title: "Backup lag", ...backupLagStatus(state.maxLagSeconds, backupLag) },
   ];
 }
 
-function judgeTrading(halts: readonly Sample[], killSwitches: readonly Sample[]): Judgement {
+function tradingStatus(halts: readonly Sample[], killSwitches: readonly Sample[]): CardStatus {
   const halt = halts.find(({ value }) => Number(value[1]) > 0)?.metric;
   if (halt) {
     const since = Date.parse(halt.since) / 1000;
@@ -55,7 +55,7 @@ function judgeTrading(halts: readonly Sample[], killSwitches: readonly Sample[])
   return { level: "healthy", value: "Not halted", detail: "To stop orders: gvfx trading halt" };
 }
 
-function judgeWorker(owners: readonly Sample[], workers: readonly Sample[]): Judgement {
+function workerStatus(owners: readonly Sample[], workers: readonly Sample[]): CardStatus {
   const owner = owners.length === 1 ? owners[0].metric.worker_owner : "unknown";
   const detail = `Owner: ${owner}`;
   const active = workers
@@ -75,7 +75,7 @@ function judgeWorker(owners: readonly Sample[], workers: readonly Sample[]): Jud
   return { level: "unknown", value: "No data", detail };
 }
 
-function judgeNodes(names: readonly string[], samples: readonly Sample[]): Judgement {
+function nodesStatus(names: readonly string[], samples: readonly Sample[]): CardStatus {
   const states = names.map((name) => {
     const sample = samples.find(({ metric }) => metric.node === name);
     return sample === undefined ? "unknown" : Number(sample.value[1]) > 0 ? "up" : "down";
@@ -89,7 +89,7 @@ function judgeNodes(names: readonly string[], samples: readonly Sample[]): Judge
 }
 
 /** Returns the status of the backup lag, which is critical above `limit` seconds. */
-function judgeBackupLag(limit: number, samples: readonly Sample[]): Judgement {
+function backupLagStatus(limit: number, samples: readonly Sample[]): CardStatus {
   const lag = Number(samples[0]?.value[1]);
   const detail = `Current RPO. Alert threshold: ${formatDuration(limit)}`;
   if (!Number.isFinite(lag)) return { level: "unknown", value: "No data", detail };

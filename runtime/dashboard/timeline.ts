@@ -30,17 +30,17 @@ interface WindowOptions {
   firstSample?: number;
 }
 
-export const SCRAPE_SECONDS = 15;
+export const SCRAPE_INTERVAL_SECONDS = 15;
 /** Minimum length of a time window, so that the time axis is not empty right after the first scrape. */
-const SHORTEST_SECONDS = 60;
+const MIN_WINDOW_SECONDS = 60;
 
 /**
  * Returns a query window of about `points` steps that covers the last `range` seconds, excluding any time before
  * `firstSample`.
  */
-export function fitWindow({ now, range, points, firstSample = -Infinity }: WindowOptions): TimeWindow {
-  const length = Math.max(SHORTEST_SECONDS, Math.min(range, now - firstSample));
-  const step = Math.ceil(length / points / SCRAPE_SECONDS) * SCRAPE_SECONDS;
+export function fitTimeWindow({ now, range, points, firstSample = -Infinity }: WindowOptions): TimeWindow {
+  const length = Math.max(MIN_WINDOW_SECONDS, Math.min(range, now - firstSample));
+  const step = Math.ceil(length / points / SCRAPE_INTERVAL_SECONDS) * SCRAPE_INTERVAL_SECONDS;
   // Align the window to the step, so that each refresh samples the same instants.
   const to = Math.floor(now / step) * step;
   return { from: to - Math.floor(length / step) * step, to, step };

@@ -1,37 +1,44 @@
 /** Queues alerts for delivery, and sends the heartbeat to the dead man's switch, which alerts when heartbeats stop. */
-import { Backlog } from "./backlog";
-import { Rejected, sendAlert, sendHeartbeat, type Alert, type DestinationSettings, type Secrets } from "./destination";
-import { describe } from "./http";
-import type { Runtime } from "./watch";
+import { DeliveryQueue } from "./delivery-queue";
+import {
+  AlertRejectedError,
+  sendAlert,
+  sendHeartbeat,
+  type Alert,
+  type DestinationSettings,
+  type AlertSecrets,
+} from "./alert-destination";
+import { describeError } from "./http";
+import type { ClockAndLogger } from "./guardian";
 
 export type AlertSettings = DestinationSettings & { deadManIntervalMs: number };
 
 /** Queue limit. An operator would not read more alerts than this individually. */
-const MOST_WAITING = 200;
+const MAX_QUEUED_ALERTS = 200;
 /** HTTP statuses that indicate an invalid request body, so a retry cannot succeed. */
-const INVALID_CONTENT = [400, 413, 422];
+const INVALID_CONTENT_STATUSES = [400, 413, 422];
 /** After this many rejections with any other status, the alert's content is also presumed invalid. */
 const MAX_REJECTIONS = 3;
-const RATE_LIMITED = 429;
+const RATE_LIMITED_STATUS = 429;
 
-export class Alerts {
+export class AlertQueue {
   private readonly post: (alert: Alert) => Promise<void>;
-  private readonly log: Runtime["log"];
+  private readonly log: ClockAndLogger["log"];
   /** Number of times that the alert at the head of the queue has been rejected. */
   private rejections = 0;
   /** Why the last delivery failed; undefined after a success. */
   failure: string | undefined;
-  readonly backlog: Backlog<Alert>;
+  readonly backlog: DeliveryQueue<Alert>;
 
-  constructor(settings: AlertSettings, secrets: Secrets, { now, log }: Runtime) {
+  constructor(settings: AlertSettings, secrets: AlertSecrets, { now, log }: ClockAndLogger) {
     this.post = (alert: Alert) => sendAlert(settings, secrets, alert);
     this.log = log;
-    this.backlog = new Backlog((alert) => this.deliver(alert), {
-      limit: MOST_WAITING,
+    this.backlog = new DeliveryQueue((alert) => this.deliver(alert), {
+      limit: MAX_QUEUED_ALERTS,
       expendable: ({ severity }) => severity !== "critical",
       onFailure: (error) => {
-        this.failure = describe(error);
-        if (error instanceof Rejected)
+        this.failure = describeError(error);
+        if (error instanceof AlertRejectedError)
           this.backlog.notBefore = Math.max(this.backlog.notBefore, now() + error.retryAfterMs);
         log("warning", `an alert cannot be delivered, ${this.backlog.waiting.length} queued: ${this.failure}`);
       },
@@ -58,8 +65,8 @@ export class Alerts {
     try {
       await this.post(alert);
     } catch (error) {
-      if (!(error instanceof Rejected) || error.status === RATE_LIMITED) throw error;
-      if ((this.rejections += 1) < MAX_REJECTIONS && !INVALID_CONTENT.includes(error.status)) throw error;
+      if (!(error instanceof AlertRejectedError) || error.status === RATE_LIMITED_STATUS) throw error;
+      if ((this.rejections += 1) < MAX_REJECTIONS && !INVALID_CONTENT_STATUSES.includes(error.status)) throw error;
       const { source, environment, at, kind, severity } = alert;
       await this.post({
         source,
@@ -77,18 +84,18 @@ export class Alerts {
   }
 }
 
-export class DeadMan {
+export class HeartbeatSender {
   private readonly now: () => number;
-  private readonly log: Runtime["log"];
-  due = -Infinity;
+  private readonly log: ClockAndLogger["log"];
+  nextDueAt = -Infinity;
   sent = 0;
   /** Why the last heartbeat was withheld or lost. */
   failure: string | undefined;
 
   constructor(
     private readonly settings: AlertSettings,
-    private readonly secrets: Secrets,
-    { now, log }: Runtime,
+    private readonly secrets: AlertSecrets,
+    { now, log }: ClockAndLogger,
   ) {
     this.now = now;
     this.log = log;
@@ -98,21 +105,21 @@ export class DeadMan {
    * Sends a heartbeat if one is due. Called after each round, so heartbeats stop if the guardian hangs.
    * @param obstacle Reason to withhold the heartbeat, if the guardian cannot confirm the platform's health.
    */
-  async signal(obstacle: string | undefined): Promise<void> {
-    if (!this.settings.deadManUrl || this.now() < this.due) return;
-    if (obstacle) return this.fail(`withheld: ${obstacle}`);
+  async sendIfDue(obstacle: string | undefined): Promise<void> {
+    if (!this.settings.deadManUrl || this.now() < this.nextDueAt) return;
+    if (obstacle) return this.recordFailure(`withheld: ${obstacle}`);
     // Send heartbeats twice per expected interval, so that one lost request raises no alarm.
-    this.due = this.now() + this.settings.deadManIntervalMs / 2;
+    this.nextDueAt = this.now() + this.settings.deadManIntervalMs / 2;
     try {
       await sendHeartbeat(this.settings, this.secrets);
       this.sent += 1;
       this.failure = undefined;
     } catch (error) {
-      this.fail(`not delivered: ${describe(error)}`);
+      this.recordFailure(`not delivered: ${describeError(error)}`);
     }
   }
 
-  private fail(reason: string): void {
+  private recordFailure(reason: string): void {
     if (reason !== this.failure) this.log("warning", `the heartbeat was ${reason}`);
     this.failure = reason;
   }

@@ -2,12 +2,12 @@
 import { findOomKills, formatOomKill, type TaskEvent } from "./oom-kills";
 
 /** Maximum length of a failure reason, because a task event can quote an image registry's entire response. */
-const LONGEST_REASON = 300;
+const MAX_REASON_LENGTH = 300;
 /**
  * An out-of-memory kill still explains an outage for this long, even if the task has restarted, because the worker must
  * first regain its lease.
  */
-const RECENT_KILL_MS = 300_000;
+const RECENT_OOM_KILL_MS = 300_000;
 
 /** An entry of Nomad's allocation list. */
 export interface Allocation {
@@ -24,7 +24,7 @@ export interface Allocation {
 }
 
 /** Returns the newest allocation on each node. */
-export function newestByNode(allocations: readonly Allocation[]): Allocation[] {
+export function newestAllocationPerNode(allocations: readonly Allocation[]): Allocation[] {
   const newest: Map<string, Allocation> = new Map();
   for (const allocation of allocations)
     if ((newest.get(allocation.NodeID)?.CreateIndex ?? -1) < allocation.CreateIndex)
@@ -33,12 +33,14 @@ export function newestByNode(allocations: readonly Allocation[]): Allocation[] {
 }
 
 /** Returns whether an allocation is running, is pending, or may still be running on an unreachable node. */
-export const lives = ({ ClientStatus }: Allocation): boolean =>
+export const isLiveAllocation = ({ ClientStatus }: Allocation): boolean =>
   ["running", "pending", "unknown"].includes(ClientStatus);
 
 /** Returns why an allocation failed, according to its description and task events in Nomad. */
-export function reasonOf(allocation: Allocation): string {
-  const kill = findOomKills(allocation).findLast(({ restarted, at }) => !restarted || Date.now() - at < RECENT_KILL_MS);
+export function describeAllocationFailure(allocation: Allocation): string {
+  const kill = findOomKills(allocation).findLast(
+    ({ restarted, at }) => !restarted || Date.now() - at < RECENT_OOM_KILL_MS,
+  );
   if (kill) return formatOomKill(kill);
   const { ClientDescription, TaskStates } = allocation;
   const event = Object.values(TaskStates ?? {}).flatMap(({ Events }) => Events?.at(-1) ?? [])[0];
@@ -46,5 +48,5 @@ export function reasonOf(allocation: Allocation): string {
     [ClientDescription, event && [event.Type, event.DisplayMessage].filter(Boolean).join(": ")]
       .filter(Boolean)
       .join("; ") || "Nomad reports no reason";
-  return text.length > LONGEST_REASON ? `${text.slice(0, LONGEST_REASON)}…` : text;
+  return text.length > MAX_REASON_LENGTH ? `${text.slice(0, MAX_REASON_LENGTH)}…` : text;
 }

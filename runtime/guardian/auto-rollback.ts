@@ -1,30 +1,30 @@
 /** Decides whether a failing trigger calls for a rollback, and performs it in `act` mode. */
-import { describe } from "./http";
+import { describeError } from "./http";
 import type { Notify } from "./incident";
 import type { Ledger } from "./ledger";
-import type { Observer } from "./observer";
+import type { HealthObserver } from "./observer";
 import { checkEndpoint } from "./probes";
-import { unfinished, type Switch } from "./rollback";
-import { judge, type Sample, type Trigger } from "./verdict";
-import type { Runtime, Settings } from "./watch";
+import { isRollbackUnfinished, type SwitchState } from "./cutover-switches";
+import { evaluateTrigger, type Sample, type Trigger } from "./verdict";
+import type { ClockAndLogger, GuardianConfig } from "./guardian";
 
 /** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
-const RECONNECT_MS = 30_000;
+const RECONNECT_GRACE_MS = 30_000;
 
 export interface SwitchValues {
-  owner: Switch;
-  traffic: Switch;
+  owner: SwitchState;
+  traffic: SwitchState;
 }
 
 export class AutoRollback {
-  private readonly settings: Settings;
+  private readonly settings: GuardianConfig;
   /** Why the last rollback was withheld. */
-  private withheld: string | undefined;
+  private withheldReason: string | undefined;
   moves = 0;
 
   constructor(
-    private readonly observer: Observer,
-    private readonly runtime: Runtime,
+    private readonly observer: HealthObserver,
+    private readonly runtime: ClockAndLogger,
     private readonly alert: Notify,
     private readonly ledger: Pick<Ledger, "append">,
   ) {
@@ -35,13 +35,13 @@ export class AutoRollback {
    * Returns whether a trigger still fails when samples up to the end of the last data plane outage are ignored. Legacy
    * uses the same data plane, so errors during such an outage are no reason to roll back.
    */
-  isCalledFor(trigger: Trigger, samples: readonly Sample[]): boolean {
-    const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_MS);
-    return judge(trigger, since, this.runtime.now()).verdict === "fail";
+  isRollbackRequired(trigger: Trigger, samples: readonly Sample[]): boolean {
+    const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_GRACE_MS);
+    return evaluateTrigger(trigger, since, this.runtime.now()).verdict === "fail";
   }
 
   /** Returns the rollback advice to include in an alert about a failing trigger. Empty once legacy is retired. */
-  advise(): string {
+  formatAdvice(): string {
     if (!this.settings.legacyHealthUrl) return "";
     return this.settings.mode === "act"
       ? "The guardian rolls back unless a claim forbids it or legacy is down; the next alert reports the outcome."
@@ -53,22 +53,28 @@ export class AutoRollback {
    * @param reasons One reason for each trigger that requires a rollback.
    * @returns The new switch values after a complete rollback, otherwise undefined.
    */
-  async act(reasons: readonly string[], seen: SwitchValues | undefined): Promise<SwitchValues | undefined> {
-    const begun = seen !== undefined && unfinished(seen.owner, seen.traffic);
-    if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) return (this.withheld = undefined);
+  async rollBackIfRequired(
+    reasons: readonly string[],
+    seen: SwitchValues | undefined,
+  ): Promise<SwitchValues | undefined> {
+    const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
+    if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) return (this.withheldReason = undefined);
     const because = reasons.join("; ") || "a roll-back that began is finished";
     const { switches } = this.observer;
     try {
       const obstacle = await this.findObstacle();
-      if (obstacle && obstacle !== this.withheld) {
+      if (obstacle && obstacle !== this.withheldReason) {
         const summary = `The guardian does not roll back, because ${obstacle}. The trigger: ${because}`;
         this.alert("rollback-withheld", "warning", summary, { because });
       }
-      this.withheld = obstacle;
-      if (!obstacle && (await switches.rollBack((move) => this.report(move, because))) === "done")
+      this.withheldReason = obstacle;
+      if (!obstacle && (await switches.rollBack((move) => this.reportMove(move, because))) === "done")
         return await switches.read();
     } catch (error) {
-      this.runtime.log("error", `the rollback is incomplete and will be retried in the next round: ${describe(error)}`);
+      this.runtime.log(
+        "error",
+        `the rollback is incomplete and will be retried in the next round: ${describeError(error)}`,
+      );
     }
     return undefined;
   }
@@ -76,7 +82,7 @@ export class AutoRollback {
   /**
    * Logs, records and alerts on one switch change immediately, because the second change may have to wait for Consul.
    */
-  private report({ key, from, to }: { key: string; from: string; to: string }, because: string): void {
+  private reportMove({ key, from, to }: { key: string; from: string; to: string }, because: string): void {
     this.moves += 1;
     this.runtime.log("error", `rolled back: ${key} ${from} -> ${to}, because ${because}`);
     const facts = { key, from, to, because };
@@ -100,6 +106,6 @@ export class AutoRollback {
       () => "legacy's API is down",
     );
     await this.observer.readClaims();
-    return this.observer.claims.conflict() ?? down;
+    return this.observer.claims.findConflict() ?? down;
   }
 }

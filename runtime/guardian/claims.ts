@@ -2,7 +2,7 @@
  * Tracks the claims of the operator's running and unfinished commands, which restrict the guardian's actions
  * (docs/reference/claims.md).
  */
-import { parsed } from "./http";
+import { tryParseJson } from "./http";
 
 /** A claim is stale if it is not renewed for this long. A running command renews its claim every four seconds. */
 const STALE_AFTER_MS = 13_000;
@@ -10,9 +10,9 @@ const STALE_AFTER_MS = 13_000;
  * Claim kinds that block the guardian until they finish, even if their process has exited, because they leave data or
  * switches partly moved.
  */
-const EXCLUSIVE_UNTIL_DONE = ["data-move", "restore", "roll-back"];
+const EXCLUSIVE_CLAIM_KINDS = ["data-move", "restore", "roll-back"];
 /** Claim kinds whose commands expect the guardian to keep acting while they run. */
-const SHARED = ["cutover", "backfill"];
+const SHARED_CLAIM_KINDS = ["cutover", "backfill"];
 
 export interface Claim {
   kind: string;
@@ -33,7 +33,7 @@ export class Claims {
    * @param value Value of the claims key in Consul, or an empty string if the key does not exist.
    */
   update(value: string): void {
-    const list = value === "" ? [] : parsed<Claim[]>(value);
+    const list = value === "" ? [] : tryParseJson<Claim[]>(value);
     /** Format version 1 is a single line of text that describes a data move. */
     const claims: Claim[] = Array.isArray(list) ? list : [{ kind: "data-move", by: value, run: value, beat: null }];
     this.readAt = this.now();
@@ -44,21 +44,21 @@ export class Claims {
   }
 
   /** Returns the claims that a running process has recently renewed. */
-  live(): Claim[] {
+  listLive(): Claim[] {
     return this.all.filter(({ beat, renewedAt }) => beat !== null && this.now() - renewedAt < STALE_AFTER_MS);
   }
 
   /** Returns whether a running step has deliberately stopped the worker, and is within its time limit. */
-  inDowntime(): boolean {
-    return this.live().some(({ downtime }) => Date.parse(downtime?.until ?? "") > this.now());
+  isInDowntime(): boolean {
+    return this.listLive().some(({ downtime }) => Date.parse(downtime?.until ?? "") > this.now());
   }
 
   /** Returns why the guardian must not change switches or move replicas now, or undefined if it may. */
-  conflict(): string | undefined {
+  findConflict(): string | undefined {
     if (this.now() - this.readAt >= STALE_AFTER_MS) return "the claims cannot be read";
     const claim =
-      this.all.find(({ kind }) => EXCLUSIVE_UNTIL_DONE.includes(kind)) ??
-      this.live().find(({ kind, downtime }) => downtime || !SHARED.includes(kind));
+      this.all.find(({ kind }) => EXCLUSIVE_CLAIM_KINDS.includes(kind)) ??
+      this.listLive().find(({ kind, downtime }) => downtime || !SHARED_CLAIM_KINDS.includes(kind));
     return claim && `${claim.by} holds a ${claim.kind} claim`;
   }
 }

@@ -8,7 +8,7 @@ export interface Finding {
   /** True for a cause of an outage. Otherwise the finding is a symptom: trading or serving has stopped. */
   cause?: boolean;
   /** Whether a planned downtime can cause this finding deliberately. */
-  plannable?: boolean;
+  mayBePlanned?: boolean;
   /** Whether the condition has already lasted long enough to page immediately. */
   confirmed?: boolean;
   /** Whether this finding results from another finding, and so needs no separate page. */
@@ -16,7 +16,7 @@ export interface Finding {
 }
 
 /** The signs of life that the worker must show (a held lease, fresh data), and how long no data has arrived. */
-export interface Expectation {
+export interface WorkerExpectation {
   lease: boolean;
   data: boolean;
   silentMs: number;
@@ -25,7 +25,7 @@ export interface Expectation {
 export function listFindings(
   seen: Observation,
   { endpoints, maxSilenceMs = Infinity }: OutageSettings,
-  expected: Expectation,
+  expected: WorkerExpectation,
 ): Finding[] {
   const { errors, owner } = seen;
   const findings: Finding[] = [];
@@ -46,18 +46,18 @@ export function listFindings(
     findings.push({
       id,
       cause: !gateway,
-      plannable: isService,
+      mayBePlanned: isService,
       confirmed,
       explained,
       text: `${title} is down (${errors[id] ?? "it missed Nomad's heartbeat"})`,
     });
   }
   if (expected.lease && errors.consul)
-    findings.push({ id: "worker", plannable: true, text: "The worker stops when it cannot renew its lease" });
+    findings.push({ id: "worker", mayBePlanned: true, text: "The worker stops when it cannot renew its lease" });
   else if (expected.lease && !seen.leaseHeld)
     findings.push({
       id: "worker",
-      plannable: true,
+      mayBePlanned: true,
       text: `NO WORKER RUNS: its lease is free, and the owner is ${owner}${seen.workerState ? ` (${seen.workerState})` : ""}`,
     });
 
@@ -66,13 +66,19 @@ export function listFindings(
     const text = errors.data
       ? `The API cannot read market data (${errors.data})`
       : "No new market data arrives: the exchange is unreachable, or the worker is hung";
-    findings.push({ id: "data", plannable: true, confirmed: silent, explained: findings.some(blocksData), text });
+    findings.push({
+      id: "data",
+      mayBePlanned: true,
+      confirmed: silent,
+      explained: findings.some(blocksMarketData),
+      text,
+    });
   }
   return findings;
 }
 
 /** Returns whether a finding prevents market data from being written or read. */
-export function blocksData({ id }: Finding): boolean {
+export function blocksMarketData({ id }: Finding): boolean {
   return ["consul", "worker", "api", "service:postgres", "service:convex"].includes(id);
 }
 

@@ -29,38 +29,38 @@ export interface AgentConfig {
 }
 
 /** Prefix of a resumed record. The gateway's template treats any other non-empty value as a halt. */
-export const RESUMED_PREFIX = '{"state":"resumed"';
+export const RESUMED_RECORD_PREFIX = '{"state":"resumed"';
 /**
  * The kill switch reason that the app's circuit breaker sets, overwriting any other. After its cooldown, the breaker
  * turns off a switch with this reason.
  */
-export const BREAKER_REASON = "account_risk_circuit_breaker";
+export const CIRCUIT_BREAKER_REASON = "account_risk_circuit_breaker";
 /**
  * ID of the placeholder configuration that the app returns when its store fails. It always shows the kill switch as
  * off.
  */
-export const FALLBACK_CONFIG = "local-fallback";
+export const FALLBACK_CONFIG_ID = "local-fallback";
 /** API path that sets the kill switch. The app has a single kill switch, and ignores the agent ID in the path. */
 export const KILL_SWITCH_PATH = "/agents/gold-rl-agent/kill-switch";
 export const SWITCH_REASON_PREFIX = "gvfx-halt ";
 
 /** Serializes a halt record as the value of its Consul key. */
-export function formatRecord({ state, ...rest }: HaltRecord): string {
+export function formatHaltRecord({ state, ...rest }: HaltRecord): string {
   return JSON.stringify({ state, ...rest });
 }
 
 /** Parses the value of the halt's Consul key. Returns undefined if trading was never halted. */
-export function parseRecord(value: string | undefined = ""): HaltRecord | undefined {
+export function parseHaltRecord(value: string | undefined = ""): HaltRecord | undefined {
   const text = value.trim();
   if (text === "") return undefined;
-  const { since = "", reason = text, resumedAt = "" } = parseStrings(text);
-  return text.startsWith(RESUMED_PREFIX)
+  const { since = "", reason = text, resumedAt = "" } = parseStringFields(text);
+  return text.startsWith(RESUMED_RECORD_PREFIX)
     ? { state: "resumed", since, reason, resumedAt }
     : { state: "halted", since, reason };
 }
 
 /** Returns the string fields of a JSON object, or an empty object if the text is not JSON. */
-function parseStrings(text: string): Record<string, string> {
+function parseStringFields(text: string): Record<string, string> {
   try {
     return Object.fromEntries(
       Object.entries<string>(JSON.parse(text)).filter(([, field]) => typeof field === "string"),
@@ -85,7 +85,7 @@ export function parseSwitchReason(text: string | null | undefined): Halt | undef
  * Returns the active halt. A halt that was ordered while Consul was down exists only in a kill switch reason. The
  * reason counts even if the switch is off, because a stale dashboard clears the switch but leaves the reason.
  */
-export function findHalt(
+export function findActiveHalt(
   record: HaltRecord | undefined,
   switchReasons: readonly (string | null | undefined)[],
 ): Halt | undefined {
@@ -94,6 +94,6 @@ export function findHalt(
 }
 
 /** Returns whether the kill switch is on and the app will not turn it off automatically. */
-export function staysOn({ enabled, reason }: KillSwitch): boolean {
-  return enabled && reason !== BREAKER_REASON;
+export function isKillSwitchLatched({ enabled, reason }: KillSwitch): boolean {
+  return enabled && reason !== CIRCUIT_BREAKER_REASON;
 }

@@ -5,7 +5,7 @@ import * as https from "node:https";
 /** Response size limit. The app's responses are smaller: a page of 250 rows is a tenth of this. */
 const MAX_BODY_BYTES = 8 * 2 ** 20;
 
-export interface CallOptions {
+export interface HttpRequestOptions {
   /** @default "GET" */
   method?: string;
   headers?: Record<string, string>;
@@ -18,7 +18,7 @@ export interface CallOptions {
   timeoutMs: number;
 }
 
-export interface Answer {
+export interface HttpResponse {
   status: number;
   text: string;
   retryAfter?: string;
@@ -28,10 +28,10 @@ export interface Answer {
  * Sends an HTTP request, and returns the response regardless of its status.
  * @throws If no complete response arrives within the timeout.
  */
-export function call(
+export function sendHttpRequest(
   url: string,
-  { method = "GET", headers = {}, body, socketPath, verifyTls = true, timeoutMs }: CallOptions,
-): Promise<Answer> {
+  { method = "GET", headers = {}, body, socketPath, verifyTls = true, timeoutMs }: HttpRequestOptions,
+): Promise<HttpResponse> {
   const { request } = url.startsWith("https:") ? https : http;
   return new Promise((resolve, reject) => {
     const sent =
@@ -79,7 +79,7 @@ export function call(
 }
 
 /** Parses JSON without validating it against `T`. Returns undefined if the text is not JSON. */
-export function parsed<T = unknown>(text: string): T | undefined {
+export function tryParseJson<T = unknown>(text: string): T | undefined {
   try {
     return JSON.parse(text);
   } catch {
@@ -88,7 +88,7 @@ export function parsed<T = unknown>(text: string): T | undefined {
 }
 
 /** Returns an error's code and message for logs and verdicts. Never includes a response body. */
-export function describe(error: unknown): string {
+export function describeError(error: unknown): string {
   const { code, message } = (error ?? {}) as { code?: string; message?: string };
   return [code, message].filter((part, i, parts) => part && parts.indexOf(part) === i).join(": ") || String(error);
 }

@@ -42,7 +42,7 @@ export class Incident {
    */
   update(findings: readonly Finding[], { downtime, complete }: { downtime: boolean; complete: boolean }): void {
     const now = this.now();
-    const active = findings.filter(({ plannable, explained }) => !explained && !(downtime && plannable));
+    const active = findings.filter(({ mayBePlanned: plannable, explained }) => !explained && !(downtime && plannable));
     for (const finding of findings)
       this.recent.set(finding.id, {
         since: (active.includes(finding) ? this.recent.get(finding.id)?.since : undefined) ?? now,
@@ -73,7 +73,7 @@ export class Incident {
       paged: [...new Set([...before.paged, ...ids])],
       causes: [...new Set([...before.causes, ...causes])],
       symptoms: [...new Set([...before.symptoms, ...symptoms])],
-      stopped: before.stopped || findings.some(({ plannable }) => plannable),
+      stopped: before.stopped || findings.some(({ mayBePlanned: plannable }) => plannable),
     };
     const fix =
       kind === "kill-switch"
@@ -97,7 +97,7 @@ export class Incident {
     } else if (
       open.stopped &&
       this.recent.size === findings.length &&
-      findings.every(({ id, plannable }) => !plannable && open.paged.includes(id))
+      findings.every(({ id, mayBePlanned: plannable }) => !plannable && open.paged.includes(id))
     ) {
       open.stopped = false;
       this.notify(

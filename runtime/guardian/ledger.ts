@@ -2,16 +2,16 @@
  * The cutover's append-only ledger. Each entry is a Nomad variable, created with check-and-set index 0 so that it never
  * overwrites another.
  */
-import { Backlog } from "./backlog";
-import { call, describe, parsed, type Answer } from "./http";
-import type { Runtime } from "./watch";
+import { DeliveryQueue } from "./delivery-queue";
+import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "./http";
+import type { ClockAndLogger } from "./guardian";
 
-export interface Entry {
+export interface LedgerEntry {
   path: string;
   items: Record<string, string>;
 }
 
-export interface NomadApi {
+export interface NomadConnection {
   /** Base URL of a Nomad agent. */
   address?: string;
   /** Unix socket of Nomad's Task API. Takes precedence over `address`. */
@@ -21,12 +21,12 @@ export interface NomadApi {
 }
 
 /** Response body of Nomad's GET /v1/var/:path. */
-export interface Variable {
+export interface NomadVariable {
   Items?: Record<string, string>;
 }
 
 /** Queue limit, enough for a day of verdicts that change every few minutes. Entries are small. */
-const MOST_WAITING = 500;
+const MAX_QUEUED_ENTRIES = 500;
 const TIMEOUT_MS = 10_000;
 
 export class Ledger {
@@ -34,29 +34,29 @@ export class Ledger {
   private readonly namespace: string;
   private readonly writer: string;
   private readonly now: () => number;
-  private readonly log: Runtime["log"];
+  private readonly log: ClockAndLogger["log"];
   private count = 0;
-  readonly backlog: Backlog<Entry>;
+  readonly backlog: DeliveryQueue<LedgerEntry>;
 
   /** @param settings `writer` distinguishes this guardian from others that write to the same folder. */
   constructor(
     { folder, namespace, writer }: { folder: string; namespace: string; writer: string },
-    private readonly nomad: NomadApi,
-    { now, log }: Runtime,
+    private readonly nomad: NomadConnection,
+    { now, log }: ClockAndLogger,
   ) {
     this.folder = folder;
     this.namespace = namespace;
     this.writer = writer;
     this.now = now;
     this.log = log;
-    this.backlog = new Backlog((entry: Entry) => this.write(entry), {
-      limit: MOST_WAITING,
+    this.backlog = new DeliveryQueue((entry: LedgerEntry) => this.write(entry), {
+      limit: MAX_QUEUED_ENTRIES,
       // Drop summaries first, because they repeat information from the neighbouring entries.
       expendable: (entry) => entry.items.kind === "summary",
       onFailure: (error) =>
         log(
           "warning",
-          `the ledger cannot be written, ${this.backlog.waiting.length} entries queued: ${describe(error)}`,
+          `the ledger cannot be written, ${this.backlog.waiting.length} entries queued: ${describeError(error)}`,
         ),
       now,
     });
@@ -79,7 +79,7 @@ export class Ledger {
    * Creates an entry's Nomad variable. If the same entry already exists, an earlier write succeeded but its response
    * was lost. If a different entry has the name, uses the next free name.
    */
-  private async write(entry: Entry): Promise<void> {
+  private async write(entry: LedgerEntry): Promise<void> {
     for (let name = entry.path, n = 2; ; name = `${entry.path}-${n}`, n += 1) {
       const { status } = await this.request(
         "PUT",
@@ -91,14 +91,14 @@ export class Ledger {
       if (status !== 409) throw new Error(`PUT of ${name} answered ${status}`);
       const present = await this.request("GET", name, "");
       if (present.status !== 200) throw new Error(`GET of ${name} answered ${present.status}`);
-      if (parsed<Variable>(present.text)?.Items?.id === entry.items.id) return;
+      if (tryParseJson<NomadVariable>(present.text)?.Items?.id === entry.items.id) return;
       this.log("warning", `${name} holds another entry; ${entry.items.id} is written under the next free name`);
     }
   }
 
-  private request(method: string, path: string, query: string, body?: string): Promise<Answer> {
+  private request(method: string, path: string, query: string, body?: string): Promise<HttpResponse> {
     const base = this.nomad.socketPath ? "http://localhost" : this.nomad.address;
-    return call(`${base}/v1/var/${path}?namespace=${encodeURIComponent(this.namespace)}${query}`, {
+    return sendHttpRequest(`${base}/v1/var/${path}?namespace=${encodeURIComponent(this.namespace)}${query}`, {
       method,
       headers: { "x-nomad-token": this.nomad.token },
       body,

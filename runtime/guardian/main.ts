@@ -9,19 +9,19 @@
  */
 import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { ALERT_SECRETS } from "./destination";
-import { describe } from "./http";
-import { serve } from "./metrics";
+import { ALERT_SECRETS } from "./alert-destination";
+import { describeError } from "./http";
+import { startHttpServer } from "./metrics";
 import { HALT_CHECK_INTERVAL_MS } from "./trading-halt";
-import { Watch, type Settings } from "./watch";
+import { Guardian, type GuardianConfig } from "./guardian";
 
 /**
  * Time allowed at shutdown to deliver queued ledger entries and alerts; the rest are lost. Nomad kills the guardian ten
  * seconds after the stop signal.
  */
-const LAST_DELIVERY_MS = 5_000;
+const SHUTDOWN_FLUSH_TIMEOUT_MS = 5_000;
 
-function required(name: string): string {
+function requireEnvironmentVariable(name: string): string {
   const value = process.env[name];
   if (!value) throw new Error(`${name} is not set: the guardian cannot work without it. The job gvfx-guardian sets it`);
   return value;
@@ -38,20 +38,27 @@ function log(level: string, message: string): void {
 }
 
 async function main(): Promise<void> {
-  const settings: Settings = JSON.parse(readFileSync(process.argv[2] ?? "/local/settings.json", "utf8"));
+  const settings: GuardianConfig = JSON.parse(readFileSync(process.argv[2] ?? "/local/settings.json", "utf8"));
   const socketPath = process.env.NOMAD_UNIX_ADDR?.replace(/^unix:\/\//, "");
-  const watch = new Watch(
+  const guardian = new Guardian(
     settings,
     {
-      apiToken: required("API_TOKEN"),
+      apiToken: requireEnvironmentVariable("API_TOKEN"),
       alertSecrets: process.env,
       writer: (process.env.NOMAD_ALLOC_ID ?? String(process.pid)).slice(0, 8),
-      nomad: { socketPath, address: socketPath ? undefined : required("NOMAD_ADDR"), token: required("NOMAD_TOKEN") },
-      consul: { address: required("CONSUL_HTTP_ADDR"), token: required("CONSUL_HTTP_TOKEN") },
+      nomad: {
+        socketPath,
+        address: socketPath ? undefined : requireEnvironmentVariable("NOMAD_ADDR"),
+        token: requireEnvironmentVariable("NOMAD_TOKEN"),
+      },
+      consul: {
+        address: requireEnvironmentVariable("CONSUL_HTTP_ADDR"),
+        token: requireEnvironmentVariable("CONSUL_HTTP_TOKEN"),
+      },
     },
     { now: Date.now, log },
   );
-  const server = await serve(settings.port, watch);
+  const server = await startHttpServer(settings.port, guardian);
   log(
     "info",
     `guardian of ${settings.environment} in mode ${settings.mode}, metrics on port ${(server.address() as AddressInfo).port}`,
@@ -67,16 +74,16 @@ async function main(): Promise<void> {
     });
   }
 
-  void watch.checkOutages();
-  const checking = setInterval(() => void watch.checkOutages(), settings.outages.checkIntervalMs);
-  const checkingHalt = setInterval(() => void watch.tradingHalt.check(), HALT_CHECK_INTERVAL_MS);
+  void guardian.checkOutages();
+  const checking = setInterval(() => void guardian.checkOutages(), settings.outages.checkIntervalMs);
+  const checkingHalt = setInterval(() => void guardian.tradingHalt.check(), HALT_CHECK_INTERVAL_MS);
 
   while (!stopping) {
     const due = Date.now() + settings.probeIntervalMs;
     try {
-      await watch.round();
+      await guardian.runRound();
     } catch (error) {
-      log("error", `a round failed: ${describe(error)}`);
+      log("error", `a round failed: ${describeError(error)}`);
     }
     if (!stopping) {
       await new Promise<void>((resolve) => {
@@ -91,13 +98,16 @@ async function main(): Promise<void> {
 
   clearInterval(checking);
   clearInterval(checkingHalt);
-  watch.ledger.append("stop", { verdict: watch.verdict(), mode: settings.mode });
-  await Promise.race([watch.deliver(), new Promise((resolve) => setTimeout(resolve, LAST_DELIVERY_MS))]);
+  guardian.ledger.append("stop", { verdict: guardian.verdict(), mode: settings.mode });
+  await Promise.race([
+    guardian.flushDeliveries(),
+    new Promise((resolve) => setTimeout(resolve, SHUTDOWN_FLUSH_TIMEOUT_MS)),
+  ]);
   server.close();
   process.exit(0);
 }
 
 main().catch((error) => {
-  log("error", describe(error));
+  log("error", describeError(error));
   process.exit(1);
 });

@@ -1,8 +1,8 @@
 /** The guardian's HTTP server. Serves /healthz and /metrics, and receives alerts from Prometheus. */
 import { createServer, type Server } from "node:http";
 import type { Halt } from "./halt-record";
-import type { MeasuredAlerts } from "./measured";
-import type { Judgement } from "./verdict";
+import type { PrometheusAlertForwarder } from "./prometheus-alerts";
+import type { TriggerResult } from "./verdict";
 
 /** Help texts of the backup metrics. Timestamps are in seconds since the Unix epoch. */
 const BACKUP_HELP: Readonly<Record<string, string>> = {
@@ -20,8 +20,8 @@ const BACKUP_HELP: Readonly<Record<string, string>> = {
 
 const VERDICTS = ["pass", "fail", "inconclusive"];
 
-export interface Reading {
-  triggers: Readonly<Record<string, Judgement & { threshold: number }>>;
+export interface MetricsSnapshot {
+  triggers: Readonly<Record<string, TriggerResult & { threshold: number }>>;
   overall: string;
   gauges: Readonly<Record<string, number>>;
   counters: Readonly<Record<string, number>>;
@@ -44,15 +44,15 @@ export interface Reading {
   tradingHalt?: Halt | null;
 }
 
-function haltSamples(halt: Reading["tradingHalt"]): [string, number][] {
+function tradingHaltSamples(halt: MetricsSnapshot["tradingHalt"]): [string, number][] {
   if (!halt) return halt === null ? [["", 0]] : [];
   const quote = (text: string) => `"${text.replace(/["\\]/g, "\\$&").replace(/\s/g, " ")}"`;
   return [[`since=${quote(halt.since)},reason=${quote(halt.reason)}`, 1]];
 }
 
 /** Formats the guardian's metrics in Prometheus text format 0.0.4. */
-export function metricsText(reading: Reading): string {
-  const triggers = Object.entries(reading.triggers);
+export function formatMetrics(snapshot: MetricsSnapshot): string {
+  const triggers = Object.entries(snapshot.triggers);
   const family = (name: string, type: string, help: string, samples: [string, number][]): string[] => [
     `# HELP gvfx_guardian_${name} ${help}`,
     `# TYPE gvfx_guardian_${name} ${type}`,
@@ -100,52 +100,52 @@ export function metricsText(reading: Reading): string {
       "verdict",
       "gauge",
       "1 for the verdict over all triggers",
-      VERDICTS.map((verdict) => [`verdict="${verdict}"`, Number(reading.overall === verdict)]),
+      VERDICTS.map((verdict) => [`verdict="${verdict}"`, Number(snapshot.overall === verdict)]),
     ),
     ...family("switches", "gauge", "Always 1; owner of the worker and target of traffic as last read", [
-      [`worker_owner="${reading.switches.workerOwner}",traffic="${reading.switches.traffic}"`, 1],
+      [`worker_owner="${snapshot.switches.workerOwner}",traffic="${snapshot.switches.traffic}"`, 1],
     ]),
     ...family(
       "evaluations_total",
       "counter",
       "Evaluations requested for a system job that was missing on a node",
-      byJob(reading.systemJobs.evaluations),
+      byJob(snapshot.systemJobs.evaluations),
     ),
     ...family(
       "failed_allocations",
       "gauge",
       "Nodes that are ready and eligible and do not run a system job; absent while unknown",
-      byJob(reading.systemJobs.failed),
+      byJob(snapshot.systemJobs.failed),
     ),
-    ...family("revivals_total", "counter", "Reverts of a job after a failed deployment", byJob(reading.revivals)),
-    ...family("spread_total", "counter", "Replicas moved because all ran on one node", byJob(reading.spread)),
-    ...family("job_version", "gauge", "Version of a job that was deployed last", byJob(reading.versions)),
+    ...family("revivals_total", "counter", "Reverts of a job after a failed deployment", byJob(snapshot.revivals)),
+    ...family("spread_total", "counter", "Replicas moved because all ran on one node", byJob(snapshot.spread)),
+    ...family("job_version", "gauge", "Version of a job that was deployed last", byJob(snapshot.versions)),
     ...family(
       "procedure",
       "gauge",
       "1 for each running procedure, such as a cutover or a drill",
-      reading.procedures.map((kind) => [`kind="${kind}"`, 1]),
+      snapshot.procedures.map((kind) => [`kind="${kind}"`, 1]),
     ),
     ...family(
       "outage",
       "gauge",
       "1 for each cause or symptom that was paged for and has not recovered",
-      (reading.outages ?? []).map((id) => [`finding="${id}"`, 1]),
+      (snapshot.outages ?? []).map((id) => [`finding="${id}"`, 1]),
     ),
     ...family(
       "trading_halted",
       "gauge",
       "1 during a trading halt, with its time and reason; absent while unknown",
-      haltSamples(reading.tradingHalt),
+      tradingHaltSamples(snapshot.tradingHalt),
     ),
-    ...Object.entries(reading.gauges).flatMap(([name, value]) =>
+    ...Object.entries(snapshot.gauges).flatMap(([name, value]) =>
       family(name, "gauge", name.replaceAll("_", " "), [["", value]]),
     ),
-    ...Object.entries(reading.counters).flatMap(([name, value]) =>
+    ...Object.entries(snapshot.counters).flatMap(([name, value]) =>
       family(name, "counter", name.replaceAll("_", " "), [["", value]]),
     ),
   ];
-  const backup = Object.entries(reading.backup).flatMap(([name, value]) => [
+  const backup = Object.entries(snapshot.backup).flatMap(([name, value]) => [
     `# HELP gvfx_backup_${name} ${BACKUP_HELP[name]}`,
     `# TYPE gvfx_backup_${name} gauge`,
     `gvfx_backup_${name} ${value}`,
@@ -157,12 +157,12 @@ export function metricsText(reading: Reading): string {
  * Starts the guardian's HTTP server, and resolves once it is listening.
  * @param port Use 0 for any free port.
  */
-export function serve(
+export function startHttpServer(
   port: number,
-  watch: {
-    healthy: () => { ok: boolean; detail: string };
-    reading: () => Reading;
-    measured: MeasuredAlerts;
+  guardian: {
+    checkHealth: () => { ok: boolean; detail: string };
+    collectMetrics: () => MetricsSnapshot;
+    prometheusAlerts: PrometheusAlertForwarder;
     testAlerts: () => Promise<object>;
   },
 ): Promise<Server> {
@@ -174,7 +174,7 @@ export function serve(
       return;
     }
     if (req.method === "POST" && path === "/api/v2/alerts") {
-      watch.measured.take(req).then(
+      guardian.prometheusAlerts.handleRequest(req).then(
         (status) => res.writeHead(status).end(),
         () => res.destroy(),
       );
@@ -185,13 +185,13 @@ export function serve(
       path === "/alerts/test" &&
       /^(::ffff:)?127\.0\.0\.1$/.test(req.socket.remoteAddress ?? "")
     ) {
-      watch.testAlerts().then(
+      guardian.testAlerts().then(
         (result) => res.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(result)),
         () => res.destroy(),
       );
       return;
     }
-    const { ok, detail } = watch.healthy();
+    const { ok, detail } = guardian.checkHealth();
     const answer =
       path === "/healthz"
         ? {
@@ -200,7 +200,7 @@ export function serve(
             text: JSON.stringify({ status: ok ? "ok" : "stalled", detail }),
           }
         : path === "/metrics"
-          ? { status: 200, type: "text/plain; version=0.0.4", text: metricsText(watch.reading()) }
+          ? { status: 200, type: "text/plain; version=0.0.4", text: formatMetrics(guardian.collectMetrics()) }
           : { status: 404, type: "text/plain", text: "not found\n" };
     res.writeHead(answer.status, { "content-type": answer.type });
     res.end(answer.text);

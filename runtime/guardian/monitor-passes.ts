@@ -12,7 +12,7 @@ const DEFAULT_INTERVAL_MS = 5 * MINUTE_MS;
  * Tolerance for a pass's timestamp, as a fraction of the interval. Timestamps vary because a pass reads the store
  * first.
  */
-const JITTER = 0.1;
+const JITTER_FRACTION = 0.1;
 /**
  * Upper limit of the timestamp tolerance. Well below one minute, the smallest difference between intervals that the app
  * accepts.
@@ -22,22 +22,22 @@ const MAX_JITTER_MS = 20_000;
  * Longest span, in intervals, of four passes that indicate two workers. One worker's passes span at least 2, however
  * they are delayed; two workers' passes span as little as 1.5 or less.
  */
-const MAX_SPAN = 1.75;
+const MAX_SPAN_INTERVALS = 1.75;
 /**
  * Minimum time, in intervals, to keep interleaved passes. Two workers repeat the pattern every interval, so the
  * evidence must last longer than that.
  */
-const MIN_RETENTION = 1.25;
+const MIN_RETENTION_INTERVALS = 1.25;
 
-export interface StatusRow {
+export interface DataSourceStatus {
   pair?: string;
   source_type?: string;
   last_seen_at?: string | null;
   updated_at?: string | null;
 }
 
-export class MonitorPasses {
-  private previous: StatusRow | undefined;
+export class MonitorPassTracker {
+  private previous: DataSourceStatus | undefined;
   /** Timestamps of the last four passes, according to the clock of the worker that ran each. */
   private recent: number[] = [];
   /** Maps the timestamp of each interleaved pass to the time when it was last detected. */
@@ -51,7 +51,7 @@ export class MonitorPasses {
    * only other write to `trades`, an order, also changes `last_seen_at`.
    * @param rows Response of GET /data-sources/status.
    */
-  observe(rows: readonly (StatusRow | null)[], now: number): void {
+  observe(rows: readonly (DataSourceStatus | null)[], now: number): void {
     const row = rows.find((each) => each?.source_type === "trades");
     if (!row) return;
     const { previous } = this;
@@ -70,8 +70,8 @@ export class MonitorPasses {
   }
 
   /** Returns the number of interleaved passes detected within the window, which is 0 for a single worker. */
-  count(windowMs: number, now: number): number {
-    const from = now - Math.max(windowMs, MIN_RETENTION * this.intervalMs);
+  countInterleaved(windowMs: number, now: number): number {
+    const from = now - Math.max(windowMs, MIN_RETENTION_INTERVALS * this.intervalMs);
     for (const [pass, seenAt] of this.interleaved) if (seenAt <= from) this.interleaved.delete(pass);
     return this.interleaved.size;
   }
@@ -82,11 +82,14 @@ function isInterleaved(passes: readonly number[], intervalMs: number): boolean {
   if (passes.length < 4) return false;
   const [a1, b1, a2, b2] = passes;
   const near = (ms: number, expected: number) =>
-    Math.abs(ms - expected) <= Math.min(JITTER * intervalMs, MAX_JITTER_MS);
+    Math.abs(ms - expected) <= Math.min(JITTER_FRACTION * intervalMs, MAX_JITTER_MS);
   // The app's interval is in whole minutes. If half the expected interval is also a valid setting, one worker
   // configured with it would produce the same passes.
   const ambiguous = intervalMs % (2 * MINUTE_MS) === 0 && near(b1 - a1, intervalMs / 2);
   return (
-    near(a2 - a1, intervalMs) && near(b2 - b1, intervalMs) && Math.abs(b2 - a1) <= MAX_SPAN * intervalMs && !ambiguous
+    near(a2 - a1, intervalMs) &&
+    near(b2 - b1, intervalMs) &&
+    Math.abs(b2 - a1) <= MAX_SPAN_INTERVALS * intervalMs &&
+    !ambiguous
   );
 }

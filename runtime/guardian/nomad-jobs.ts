@@ -1,7 +1,7 @@
 /** Nomad API client with which the guardian reads and repairs the namespace's jobs, using its workload identity. */
 import type { Allocation } from "./allocations";
-import { call, parsed, type Answer } from "./http";
-import type { NomadApi } from "./ledger";
+import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
+import type { NomadConnection } from "./ledger";
 
 const TIMEOUT_MS = 10_000;
 
@@ -41,9 +41,9 @@ export interface JobVersion {
   Stable: boolean;
 }
 
-export class NomadJobs {
+export class NomadJobsClient {
   constructor(
-    private readonly nomad: NomadApi,
+    private readonly nomad: NomadConnection,
     private readonly namespace: string,
   ) {}
 
@@ -59,7 +59,7 @@ export class NomadJobs {
    * Returns the nodes that are ready, eligible and not draining.
    * @param names Restricts the result to these nodes, for clusters that have other clients.
    */
-  async takingNodes(names?: readonly string[]): Promise<Node[]> {
+  async listSchedulableNodes(names?: readonly string[]): Promise<Node[]> {
     const nodes = (await this.get<Node[]>("/v1/nodes")) ?? [];
     return nodes.filter(
       ({ Name, Status, SchedulingEligibility, Drain }) =>
@@ -87,7 +87,7 @@ export class NomadJobs {
   }
 
   /** Stops an allocation. Nomad then places a replacement according to the job's scheduling rules. */
-  stop(allocation: string): Promise<void> {
+  stopAllocation(allocation: string): Promise<void> {
     return this.send("POST", `/v1/allocation/${allocation}/stop`, "that stops an allocation", {});
   }
 
@@ -121,30 +121,34 @@ export class NomadJobs {
   async get<T>(path: string): Promise<T | undefined> {
     const { status, text } = await this.request("GET", path);
     if (status === 404) return undefined;
-    const body = status === 200 ? parsed<T | null>(text) : undefined;
+    const body = status === 200 ? tryParseJson<T | null>(text) : undefined;
     // Nomad returns null as the deployment of a job that was never deployed.
     if (body === null && path.endsWith("/deployment")) return undefined;
-    if (body === undefined || body === null) throw new Error(`GET of ${path} answered ${status}${hint(status)}`);
+    if (body === undefined || body === null)
+      throw new Error(`GET of ${path} answered ${status}${permissionHint(status)}`);
     return body;
   }
 
   async send(method: string, path: string, what: string, body: object): Promise<void> {
     const { status } = await this.request(method, path, JSON.stringify(body));
-    if (status !== 200) throw new Error(`${method} ${what} answered ${status}${hint(status)}`);
+    if (status !== 200) throw new Error(`${method} ${what} answered ${status}${permissionHint(status)}`);
   }
 
-  private request(method: string, path: string, body?: string): Promise<Answer> {
+  private request(method: string, path: string, body?: string): Promise<HttpResponse> {
     const { socketPath, address, token } = this.nomad;
-    return call(`${socketPath ? "http://localhost" : address}${path}?namespace=${encodeURIComponent(this.namespace)}`, {
-      method,
-      headers: { "x-nomad-token": token },
-      body,
-      socketPath,
-      timeoutMs: TIMEOUT_MS,
-    });
+    return sendHttpRequest(
+      `${socketPath ? "http://localhost" : address}${path}?namespace=${encodeURIComponent(this.namespace)}`,
+      {
+        method,
+        headers: { "x-nomad-token": token },
+        body,
+        socketPath,
+        timeoutMs: TIMEOUT_MS,
+      },
+    );
   }
 }
 
-function hint(status: number): string {
+function permissionHint(status: number): string {
   return status === 403 ? ": the guardian's policy lacks this permission; deploy foundation" : "";
 }

@@ -1,13 +1,13 @@
 /** Keeps the latest result of each health check. Checks run independently, so one that hangs delays no other. */
-import { reasonOf } from "./allocations";
+import { describeAllocationFailure } from "./allocations";
 import type { Claims } from "./claims";
 import type { AgentConfig } from "./halt-record";
-import { call, describe, parsed } from "./http";
-import { NomadJobs, type Node } from "./nomad-jobs";
+import { sendHttpRequest, describeError, tryParseJson } from "./http";
+import { NomadJobsClient, type Node } from "./nomad-jobs";
 import { checkEndpoint } from "./probes";
-import type { KvEntry, Switches } from "./rollback";
-import { provesFreshness } from "./runs";
-import type { Access, Settings } from "./watch";
+import type { KvEntry, CutoverSwitches } from "./cutover-switches";
+import { hasFreshMarketData } from "./ingestion-runs";
+import type { GuardianCredentials, GuardianConfig } from "./guardian";
 
 export interface Endpoint {
   /**
@@ -56,11 +56,11 @@ export interface Observation {
 }
 
 /** Returns whether the health check with this ID covers a data plane service. */
-const isDataPlane = (id: string): boolean => id.startsWith("service:");
+const isDataPlaneCheck = (id: string): boolean => id.startsWith("service:");
 
-export class Observer {
+export class HealthObserver {
   private readonly apiToken: string;
-  readonly nomad: NomadJobs;
+  readonly nomad: NomadJobsClient;
   readonly latest: Observation;
   private dataTimestamps = "";
   dataPlaneDownAt = -Infinity;
@@ -68,14 +68,14 @@ export class Observer {
   readonly checks: Record<string, () => Promise<void>>;
 
   constructor(
-    readonly settings: Settings,
-    access: Access,
+    readonly settings: GuardianConfig,
+    access: GuardianCredentials,
     private readonly now: () => number,
-    readonly switches: Switches,
+    readonly switches: CutoverSwitches,
     readonly claims: Claims,
   ) {
     this.apiToken = access.apiToken;
-    this.nomad = new NomadJobs(access.nomad, settings.namespace);
+    this.nomad = new NomadJobsClient(access.nomad, settings.namespace);
     this.latest = { errors: {}, nodesDown: [], dataChangedAt: now() };
     this.checks = {
       consul: () => this.readConsul(),
@@ -107,20 +107,20 @@ export class Observer {
   async checkDataPlane(): Promise<void> {
     await Promise.all(
       Object.keys(this.checks)
-        .filter(isDataPlane)
+        .filter(isDataPlaneCheck)
         .map((id) => this.check(id)),
     );
   }
 
   /** Runs one health check, and returns its error message, or undefined if it passes. */
   private async check(id: string): Promise<string | undefined> {
-    const error = await this.checks[id]().then(() => undefined, describe);
-    if (error && isDataPlane(id)) this.dataPlaneDownAt = this.now();
+    const error = await this.checks[id]().then(() => undefined, describeError);
+    if (error && isDataPlaneCheck(id)) this.dataPlaneDownAt = this.now();
     return error;
   }
 
   /** Returns whether every health check has finished at least once. */
-  complete(): boolean {
+  hasAllResults(): boolean {
     return Object.keys(this.checks).every((id) => id in this.latest.errors);
   }
 
@@ -142,7 +142,7 @@ export class Observer {
   private async readKey(key: string): Promise<KvEntry | undefined> {
     const { status, text } = await this.switches.request("GET", key, "consistent");
     if (status === 404) return undefined;
-    const entry = parsed<KvEntry[]>(text)?.[0];
+    const entry = tryParseJson<KvEntry[]>(text)?.[0];
     if (status !== 200 || entry === undefined) throw new Error(`GET of ${key} answered ${status}`);
     return entry;
   }
@@ -162,7 +162,7 @@ export class Observer {
     if (!job || job.Stop) return `${id} is stopped`;
     const [newest] = (await this.nomad.allocations(id)).sort((a, b) => b.CreateIndex - a.CreateIndex);
     return newest
-      ? `${id} on ${newest.NodeName} is ${newest.ClientStatus}: ${reasonOf(newest)}`
+      ? `${id} on ${newest.NodeName} is ${newest.ClientStatus}: ${describeAllocationFailure(newest)}`
       : `${id} has no allocation`;
   }
 
@@ -177,12 +177,12 @@ export class Observer {
       this.latest.dataAdvanced = this.dataTimestamps !== "";
     }
     this.dataTimestamps = timestamps;
-    this.latest.fresh = provesFreshness(rows, this.now());
+    this.latest.fresh = hasFreshMarketData(rows, this.now());
   }
 
   private async readKillSwitch(): Promise<void> {
     // GET /agent/config creates the configuration if there is none, which must not happen before the data has moved.
-    if (this.latest.owner !== "nomad" || this.claims.inDowntime()) return void (this.latest.killSwitch = undefined);
+    if (this.latest.owner !== "nomad" || this.claims.isInDowntime()) return void (this.latest.killSwitch = undefined);
     const config = await this.readApi<AgentConfig>("/agent/config");
     this.latest.killSwitch = config.kill_switch ? config.kill_switch_reason || "no reason given" : undefined;
   }
@@ -193,7 +193,10 @@ export class Observer {
       authorization: `Bearer ${this.apiToken}`,
       ...(this.latest.owner === "nomad" ? { [outages.sideHeader]: "nomad" } : {}),
     };
-    const { status, text } = await call(`${sources.api}${path}`, { headers, timeoutMs: sources.readTimeoutMs });
+    const { status, text } = await sendHttpRequest(`${sources.api}${path}`, {
+      headers,
+      timeoutMs: sources.readTimeoutMs,
+    });
     if (status !== 200) throw new Error(`GET ${path} answered ${status}`);
     return JSON.parse(text);
   }

@@ -2,23 +2,23 @@
  * Pages for outages that stop ingestion, trading or serving. Depends neither on Prometheus nor on a completed round of
  * the rollback triggers.
  */
-import { blocksData, judgeTrading, listFindings, type Finding } from "./findings";
-import { describe } from "./http";
+import { blocksMarketData, judgeTrading, listFindings, type Finding } from "./findings";
+import { describeError } from "./http";
 import { Incident, type Notify, type OpenIncident } from "./incident";
-import type { Ledger, Variable } from "./ledger";
-import type { Observation, Observer, OutageSettings } from "./observer";
-import type { Announcement, TradingHalt } from "./trading-halt";
-import type { Runtime } from "./watch";
+import type { Ledger, NomadVariable } from "./ledger";
+import type { Observation, HealthObserver, OutageSettings } from "./observer";
+import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
+import type { ClockAndLogger } from "./guardian";
 
-interface StoredState {
+interface StoredIncidentState {
   outage?: OpenIncident;
   halt?: OpenIncident;
   legacy?: { lease: boolean; data: boolean };
-  announced?: Announcement;
+  announced?: HaltAnnouncement;
 }
 
 /** How long after an outage high error ratios are attributed to it. The ratios cover a five-minute window. */
-const AFTERMATH_MS = 360_000;
+const OUTAGE_AFTERMATH_MS = 360_000;
 
 /**
  * Returns whether this guardian's container has outlived its allocation, which can happen when Docker crashes. Nomad
@@ -28,10 +28,10 @@ const AFTERMATH_MS = 360_000;
 const isOrphaned = ({ consul = "", nomad = "" }: Observation["errors"]): boolean =>
   consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
 
-export class Outages {
+export class OutageMonitor {
   private readonly settings: OutageSettings;
   private readonly now: () => number;
-  private readonly log: Runtime["log"];
+  private readonly log: ClockAndLogger["log"];
   private readonly outage: Incident;
   /** The kill switch has a separate incident, because the operator may leave it on for days. */
   private readonly halt: Incident;
@@ -53,11 +53,11 @@ export class Outages {
   private syncError = "";
 
   constructor(
-    readonly observer: Observer,
-    { now, log }: Runtime,
+    readonly observer: HealthObserver,
+    { now, log }: ClockAndLogger,
     notify: Notify,
     private readonly ledger: Pick<Ledger, "append">,
-    readonly tradingHalt: TradingHalt,
+    readonly tradingHalt: TradingHaltEnforcer,
   ) {
     this.settings = observer.settings.outages;
     this.now = now;
@@ -72,8 +72,8 @@ export class Outages {
     const { latest: seen, claims } = this.observer;
     if (isOrphaned(seen.errors)) return;
     const now = this.now();
-    const state = { downtime: claims.inDowntime(), complete: this.observer.complete() };
-    if (seen.owner !== undefined) this.trackLegacy(seen);
+    const state = { downtime: claims.isInDowntime(), complete: this.observer.hasAllResults() };
+    if (seen.owner !== undefined) this.trackLegacyWorker(seen);
     const expected =
       seen.owner === "legacy" ? this.legacy : { lease: seen.owner !== undefined, data: seen.owner === "nomad" };
     this.findings = listFindings(seen, this.settings, {
@@ -83,7 +83,7 @@ export class Outages {
     // Restart the silence timer, so that the worker gets the full limit to reconnect. Silence that was already reported
     // ends only when new data arrives.
     if (
-      (state.downtime || seen.owner !== "nomad" || this.findings.some(blocksData)) &&
+      (state.downtime || seen.owner !== "nomad" || this.findings.some(blocksMarketData)) &&
       !this.outage.open?.paged.includes("data")
     )
       this.dataExpectedSince = now;
@@ -98,7 +98,7 @@ export class Outages {
         ? [
             {
               id: "kill-switch",
-              plannable: true,
+              mayBePlanned: true,
               text: `Trading is halted: the app's kill switch is on (${seen.killSwitch})`,
             },
           ]
@@ -120,14 +120,16 @@ export class Outages {
    */
   private awaitsData({ owner, dataAdvanced }: Observation): boolean {
     const streams = owner === "nomad" && this.settings.maxSilenceMs !== undefined;
-    return streams && !dataAdvanced && !this.findings.some((finding) => finding.id === "data" || blocksData(finding));
+    return (
+      streams && !dataAdvanced && !this.findings.some((finding) => finding.id === "data" || blocksMarketData(finding))
+    );
   }
 
-  private trackLegacy({ owner, leaseHeld = false, fresh = false, dataChangedAt }: Observation): void {
+  private trackLegacyWorker({ owner, leaseHeld = false, fresh = false, dataChangedAt }: Observation): void {
     const owns = owner === "legacy";
     if (!owns || leaseHeld) this.legacyUnleasedSince = this.now();
     const runsWithoutLease = dataChangedAt > this.legacyUnleasedSince + this.settings.pageAfterMs;
-    const missed = this.reading().includes("worker");
+    const missed = this.listReportedFindings().includes("worker");
     this.legacy = {
       lease: owns && !runsWithoutLease && (this.legacy.lease || leaseHeld || missed),
       data: owns && (this.legacy.data || fresh),
@@ -136,25 +138,28 @@ export class Outages {
 
   /** Returns whether a reported or planned outage explains high error ratios and stale feeds. */
   explainsErrors(): boolean {
-    return this.now() - this.stoppedAt < AFTERMATH_MS || this.findings.some(({ plannable }) => plannable);
+    return (
+      this.now() - this.stoppedAt < OUTAGE_AFTERMATH_MS ||
+      this.findings.some(({ mayBePlanned: plannable }) => plannable)
+    );
   }
 
   /** Returns whether the Prometheus alert with these labels would duplicate an outage page. */
-  covers({ alertname, node }: Record<string, string>): boolean {
+  coversAlert({ alertname, node }: Record<string, string>): boolean {
     if (alertname === "NodeAway")
       return this.outage.open?.causes.some((id) => id === `node:${node}` || id === "consul") ?? false;
     return alertname === "Outage" || (["ErrorsForUsers", "FeedsSilent"].includes(alertname) && this.explainsErrors());
   }
 
   /** Returns why the guardian cannot observe the platform, or undefined if it can read both Consul and Nomad. */
-  blindSpot(): string | undefined {
+  findObservationFailure(): string | undefined {
     const { errors } = this.observer.latest;
     const id = ["consul", "nomad"].find((name) => !(name in errors) || errors[name]);
     return id && `${id} cannot be read`;
   }
 
   /** Returns the IDs of the reported findings that have not recovered. */
-  reading(): string[] {
+  listReportedFindings(): string[] {
     return [...(this.outage.open?.paged ?? []), ...(this.halt.open?.paged ?? [])];
   }
 
@@ -164,7 +169,7 @@ export class Outages {
    * @param delivered Whether the alert queue is empty. Nothing is stored otherwise, because a page that is stored but
    * not delivered could be lost.
    */
-  async sync(delivered: boolean): Promise<void> {
+  async syncIncidents(delivered: boolean): Promise<void> {
     if (this.syncing) return;
     this.syncing = true;
     const { nomad } = this.observer;
@@ -177,8 +182,8 @@ export class Outages {
         announced: this.tradingHalt.announced,
       });
       if (this.stored === undefined) {
-        this.stored = String((await nomad.get<Variable>(path))?.Items?.state ?? "{}");
-        const { outage, halt, legacy = this.legacy, announced }: StoredState = JSON.parse(this.stored);
+        this.stored = String((await nomad.get<NomadVariable>(path))?.Items?.state ?? "{}");
+        const { outage, halt, legacy = this.legacy, announced }: StoredIncidentState = JSON.parse(this.stored);
         this.outage.resume(outage);
         this.halt.resume(halt);
         this.legacy = legacy;
@@ -189,12 +194,12 @@ export class Outages {
       }
       this.syncError = "";
     } catch (error) {
-      if (describe(error) !== this.syncError)
+      if (describeError(error) !== this.syncError)
         this.log(
           "warning",
-          `open incidents cannot be stored, so a restart would page for them again: ${describe(error)}`,
+          `open incidents cannot be stored, so a restart would page for them again: ${describeError(error)}`,
         );
-      this.syncError = describe(error);
+      this.syncError = describeError(error);
     } finally {
       this.syncing = false;
     }

@@ -1,6 +1,6 @@
 /** Health checks for individual HTTP and Postgres endpoints. */
 import { connect } from "node:net";
-import { call } from "./http";
+import { sendHttpRequest } from "./http";
 
 /**
  * Postgres's SSLRequest message, to which a server responds with one byte before authentication. A TCP check is not
@@ -16,7 +16,7 @@ export async function checkEndpoint(url: string, timeoutMs: number): Promise<voi
   if (url.startsWith("postgres:")) return checkPostgres(new URL(url), timeoutMs);
   // Skip TLS verification, because Nomad and Vault have private CAs. No credential is sent, and only the status is
   // read.
-  const { status } = await call(url, { timeoutMs, verifyTls: false });
+  const { status } = await sendHttpRequest(url, { timeoutMs, verifyTls: false });
   if (status >= 500) throw new Error(`status ${status}`);
 }
 

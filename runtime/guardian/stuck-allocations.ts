@@ -4,11 +4,11 @@
  * that the server still lists as running (docs/decisions/0017-given-up.md).
  */
 import type { Allocation } from "./allocations";
-import { describe } from "./http";
-import type { NomadApi } from "./ledger";
-import { looks } from "./looks";
-import { NomadJobs } from "./nomad-jobs";
-import type { Runtime } from "./watch";
+import { describeError } from "./http";
+import type { NomadConnection } from "./ledger";
+import { createThrottledCheck } from "./throttled-check";
+import { NomadJobsClient } from "./nomad-jobs";
+import type { ClockAndLogger } from "./guardian";
 
 /**
  * How long an allocation must appear stuck before it is replaced. A task that the client does start has its next event
@@ -28,39 +28,39 @@ function isStuck({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boole
   return ClientStatus === "running" && DesiredStatus === "run" && receivedWhileRunning;
 }
 
-export class StuckAllocations {
-  private readonly nomad: NomadJobs;
-  readonly look: () => Promise<void>;
+export class StuckAllocationReplacer {
+  private readonly nomad: NomadJobsClient;
+  readonly checkJobs: () => Promise<void>;
   /** Time when each stuck allocation was first seen, by job ID and allocation ID. */
-  private readonly since = new Map<string, Map<string, number>>();
+  private readonly stuckSince = new Map<string, Map<string, number>>();
 
   /** @param isInDowntime Returns whether a procedure is within a planned downtime. */
   constructor(
     { ids, lookIntervalMs, namespace }: { ids: readonly string[]; lookIntervalMs: number; namespace: string },
-    nomad: NomadApi,
-    private readonly runtime: Runtime,
-    private readonly busy: () => Promise<boolean>,
+    nomad: NomadConnection,
+    private readonly runtime: ClockAndLogger,
+    private readonly isInDowntime: () => Promise<boolean>,
   ) {
-    this.nomad = new NomadJobs(nomad, namespace);
-    this.look = looks(ids, lookIntervalMs, runtime.now, (id) => this.check(id));
+    this.nomad = new NomadJobsClient(nomad, namespace);
+    this.checkJobs = createThrottledCheck(ids, lookIntervalMs, runtime.now, (id) => this.checkJob(id));
   }
 
-  private async check(job: string): Promise<void> {
+  private async checkJob(job: string): Promise<void> {
     const { now, log } = this.runtime;
     // The guardian's other checks report an unreachable Nomad.
     const stuck = (await this.nomad.allocations(job).catch(() => [])).filter(isStuck);
-    const since = new Map(stuck.map(({ ID }) => [ID, this.since.get(job)?.get(ID) ?? now()]));
-    this.since.set(job, since);
+    const since = new Map(stuck.map(({ ID }) => [ID, this.stuckSince.get(job)?.get(ID) ?? now()]));
+    this.stuckSince.set(job, since);
     for (const [id, seenAt] of since) {
       try {
-        if (now() - seenAt < STUCK_AFTER_MS || (await this.busy())) continue;
+        if (now() - seenAt < STUCK_AFTER_MS || (await this.isInDowntime())) continue;
         since.delete(id);
-        await this.nomad.stop(id);
+        await this.nomad.stopAllocation(id);
         log("warning", `${job}: allocation ${id.slice(0, 8)} did not start after its node's restart, and is replaced`);
       } catch (error) {
         log(
           "warning",
-          `${job}: allocation ${id.slice(0, 8)} did not start after its node's restart, and cannot be replaced: ${describe(error)}`,
+          `${job}: allocation ${id.slice(0, 8)} did not start after its node's restart, and cannot be replaced: ${describeError(error)}`,
         );
       }
     }

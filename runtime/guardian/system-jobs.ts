@@ -2,16 +2,16 @@
  * Forces an evaluation of a system job that is not running on a healthy node, because Nomad does not reschedule system
  * jobs (docs/decisions/0011-system-jobs.md).
  */
-import { lives, newestByNode, reasonOf, type Allocation } from "./allocations";
-import { describe } from "./http";
-import type { NomadApi } from "./ledger";
-import { looks } from "./looks";
-import type { Reading } from "./metrics";
-import { NomadJobs, type Job } from "./nomad-jobs";
-import type { Runtime } from "./watch";
+import { isLiveAllocation, newestAllocationPerNode, describeAllocationFailure, type Allocation } from "./allocations";
+import { describeError } from "./http";
+import type { NomadConnection } from "./ledger";
+import { createThrottledCheck } from "./throttled-check";
+import type { MetricsSnapshot } from "./metrics";
+import { NomadJobsClient, type Job } from "./nomad-jobs";
+import type { ClockAndLogger } from "./guardian";
 
 /** Interval between repeated alerts about a job that stays down. A newly started guardian also repeats the alert. */
-const REMIND_MS = 3_600_000;
+const ALERT_REPEAT_MS = 3_600_000;
 
 export interface SystemJobSettings {
   ids: readonly string[];
@@ -30,7 +30,7 @@ export interface SystemJobSettings {
  * A node on which a system job is not running. `allocation` is its last allocation, which Nomad garbage-collects after
  * an hour.
  */
-export interface Missing {
+export interface MissingPlacement {
   node: string;
   name: string;
   allocation: Allocation | undefined;
@@ -40,57 +40,57 @@ export interface Missing {
  * Retry state of a system job on one node. Tracked per node, because each evaluation creates a new allocation, which
  * must not reset the attempt count.
  */
-export interface Place {
+export interface NodeRetryState {
   tries: number;
   /** Earliest time for the next evaluation. */
   dueAt: number;
   /** Delay to apply after the next evaluation. */
   pauseMs: number;
   /** When the job was first seen running after its last failure. */
-  goodSince: number | undefined;
+  runningSince: number | undefined;
   /** When the operator was last alerted that evaluations are not helping. */
-  saidAt: number | undefined;
+  alertedAt: number | undefined;
   /** The error from the last evaluation request, if it failed. */
-  refused: string | undefined;
+  evaluationError: string | undefined;
 }
 
-export class SystemJobs {
-  private readonly nomad: NomadJobs;
+export class SystemJobRescheduler {
+  private readonly nomad: NomadJobsClient;
   private readonly now: () => number;
-  private readonly log: Runtime["log"];
-  readonly look: () => Promise<void>;
+  private readonly log: ClockAndLogger["log"];
+  readonly check: () => Promise<void>;
   /** Retry state, by job ID and node ID. */
-  private readonly places: Map<string, Map<string, Place>>;
+  private readonly retryStates: Map<string, Map<string, NodeRetryState>>;
   /** Number of evaluations that Nomad accepted, by job ID. */
   private readonly evaluations: Map<string, number>;
   /** Number of healthy nodes on which the job is not running, by job ID. Absent while unknown. */
   private readonly failed = new Map<string, number>();
   /** The last logged error from checking a job, by job ID. */
-  private readonly unread = new Map<string, string>();
+  private readonly lastErrors = new Map<string, string>();
 
   constructor(
     private readonly settings: SystemJobSettings & { namespace: string },
-    nomad: NomadApi,
-    { now, log }: Runtime,
+    nomad: NomadConnection,
+    { now, log }: ClockAndLogger,
     private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
   ) {
-    this.nomad = new NomadJobs(nomad, settings.namespace);
+    this.nomad = new NomadJobsClient(nomad, settings.namespace);
     this.now = now;
     this.log = log;
-    this.look = looks(settings.ids, settings.lookIntervalMs, now, (id) => this.lookAt(id));
-    this.places = new Map(settings.ids.map((id) => [id, new Map()]));
+    this.check = createThrottledCheck(settings.ids, settings.lookIntervalMs, now, (id) => this.checkJob(id));
+    this.retryStates = new Map(settings.ids.map((id) => [id, new Map()]));
     this.evaluations = new Map(settings.ids.map((id) => [id, 0]));
   }
 
-  private async lookAt(id: string): Promise<void> {
+  private async checkJob(id: string): Promise<void> {
     try {
-      const missing = await this.missing(id);
+      const missing = await this.findMissingPlacements(id);
       this.failed.set(id, missing.length);
-      this.readable(id, undefined);
-      await this.mend(id, missing);
+      this.logCheckError(id, undefined);
+      await this.evaluateIfDue(id, missing);
     } catch (error) {
       this.failed.delete(id);
-      this.readable(id, describe(error));
+      this.logCheckError(id, describeError(error));
     }
   }
 
@@ -98,11 +98,11 @@ export class SystemJobs {
    * Logs a job's check error, or its recovery, only when it changes. Otherwise a Nomad cluster without a leader would
    * fill the log.
    */
-  private readable(id: string, reason: string | undefined): void {
-    const before = this.unread.get(id);
+  private logCheckError(id: string, reason: string | undefined): void {
+    const before = this.lastErrors.get(id);
     if (reason === before) return;
-    if (reason === undefined) this.unread.delete(id);
-    else this.unread.set(id, reason);
+    if (reason === undefined) this.lastErrors.delete(id);
+    else this.lastErrors.set(id, reason);
     this.log(
       reason === undefined ? "info" : "warning",
       reason === undefined
@@ -116,107 +116,107 @@ export class SystemJobs {
    * allocation does not show its node's health and is garbage-collected after an hour. Down and ineligible nodes are
    * ignored, because Nomad places the job on them when they return.
    */
-  private async missing(id: string): Promise<Missing[]> {
+  private async findMissingPlacements(id: string): Promise<MissingPlacement[]> {
     const job = await this.nomad.job(id);
     // The job is not deployed, or an operator has stopped it, so no allocation should be running.
     if (!job || job.Type !== "system" || job.Stop) {
-      this.forget(id, []);
+      this.pruneRetryStates(id, []);
       return [];
     }
-    const newest = newestByNode(await this.nomad.allocations(id));
-    this.forget(id, newest);
-    return (await this.nomad.takingNodes(this.settings.nodes))
-      .filter(({ Name }) => !excludes(job, Name))
+    const newest = newestAllocationPerNode(await this.nomad.allocations(id));
+    this.pruneRetryStates(id, newest);
+    return (await this.nomad.listSchedulableNodes(this.settings.nodes))
+      .filter(({ Name }) => !isNodeExcluded(job, Name))
       .map(({ ID, Name }) => ({ node: ID, name: Name, allocation: newest.find(({ NodeID }) => NodeID === ID) }))
-      .filter(({ allocation }) => !allocation || !lives(allocation));
+      .filter(({ allocation }) => !allocation || !isLiveAllocation(allocation));
   }
 
   /**
    * Deletes the retry state of nodes that have no allocation, or on which the job has run for `longestPauseMs`. Reports
    * the recovery if the failure was alerted.
    */
-  private forget(id: string, newest: readonly Allocation[]): void {
+  private pruneRetryStates(id: string, newest: readonly Allocation[]): void {
     const now = this.now();
-    const places = this.placesOf(id);
-    for (const [key, place] of places) {
+    const places = this.retryStatesForJob(id);
+    for (const [key, retry] of places) {
       const allocation = newest.find(({ NodeID }) => NodeID === key);
       if (!allocation) places.delete(key);
-      else if (allocation.ClientStatus !== "running") place.goodSince = undefined;
+      else if (allocation.ClientStatus !== "running") retry.runningSince = undefined;
       else {
-        place.goodSince ??= now;
-        if (now - place.goodSince < this.settings.longestPauseMs) continue;
+        retry.runningSince ??= now;
+        if (now - retry.runningSince < this.settings.longestPauseMs) continue;
         places.delete(key);
-        if (place.saidAt === undefined) continue;
-        const summary = `${id} has been running again on ${allocation.NodeName} for ${Math.round((now - place.goodSince) / 60_000)} min`;
+        if (retry.alertedAt === undefined) continue;
+        const summary = `${id} has been running again on ${allocation.NodeName} for ${Math.round((now - retry.runningSince) / 60_000)} min`;
         this.log("info", summary);
         this.alert("info", summary, { job: id, node: allocation.NodeName, allocation: allocation.ID });
       }
     }
   }
 
-  private placesOf(id: string): Map<string, Place> {
-    const places = this.places.get(id) ?? new Map<string, Place>();
-    this.places.set(id, places);
+  private retryStatesForJob(id: string): Map<string, NodeRetryState> {
+    const places = this.retryStates.get(id) ?? new Map<string, NodeRetryState>();
+    this.retryStates.set(id, places);
     return places;
   }
 
   /** Evaluates the job once if a retry is due for any node on which it is not running. */
-  private async mend(id: string, missing: readonly Missing[]): Promise<void> {
+  private async evaluateIfDue(id: string, missing: readonly MissingPlacement[]): Promise<void> {
     const { firstPauseMs, longestPauseMs, alertAfter } = this.settings;
     const now = this.now();
-    const places = this.placesOf(id);
-    const due = missing.flatMap((lost) => {
-      const place: Place = places.get(lost.node) ?? {
+    const places = this.retryStatesForJob(id);
+    const due = missing.flatMap((placement) => {
+      const retry: NodeRetryState = places.get(placement.node) ?? {
         tries: 0,
         dueAt: -Infinity,
         pauseMs: firstPauseMs,
-        goodSince: undefined,
-        saidAt: undefined,
-        refused: undefined,
+        runningSince: undefined,
+        alertedAt: undefined,
+        evaluationError: undefined,
       };
-      places.set(lost.node, place);
-      return now < place.dueAt ? [] : [{ lost, place }];
+      places.set(placement.node, retry);
+      return now < retry.dueAt ? [] : [{ lost: placement, place: retry }];
     });
     if (due.length === 0) return;
-    for (const { lost, place } of due) {
-      if (place.tries >= alertAfter) this.sayItDoesNotHelp(id, lost, place);
+    for (const { lost: placement, place: retry } of due) {
+      if (retry.tries >= alertAfter) this.alertOnPersistentFailure(id, placement, retry);
       // Count the attempt before the request, so that a lost response cannot cause a tight retry loop.
-      place.tries += 1;
-      place.dueAt = now + place.pauseMs;
-      place.pauseMs = Math.min(2 * place.pauseMs, longestPauseMs);
+      retry.tries += 1;
+      retry.dueAt = now + retry.pauseMs;
+      retry.pauseMs = Math.min(2 * retry.pauseMs, longestPauseMs);
     }
-    const refused = await this.nomad.evaluate(id).then(() => undefined, describe);
+    const refused = await this.nomad.evaluate(id).then(() => undefined, describeError);
     if (!refused) this.evaluations.set(id, (this.evaluations.get(id) ?? 0) + 1);
-    for (const { lost, place } of due) {
-      place.refused = refused;
-      const what = `${id} is not running on ${lost.name}: ${whyNot(lost)}, and Nomad does not reschedule system jobs`;
+    for (const { lost: placement, place: retry } of due) {
+      retry.evaluationError = refused;
+      const what = `${id} is not running on ${placement.name}: ${describeMissingPlacement(placement)}, and Nomad does not reschedule system jobs`;
       this.log(
         refused ? "error" : "warning",
-        `${what}: ${refused ? `it could not be evaluated (${refused})` : "evaluated"}, attempt ${place.tries}; the next in ${Math.round((place.dueAt - now) / 1000)} s at the earliest`,
+        `${what}: ${refused ? `it could not be evaluated (${refused})` : "evaluated"}, attempt ${retry.tries}; the next in ${Math.round((retry.dueAt - now) / 1000)} s at the earliest`,
       );
     }
   }
 
-  private sayItDoesNotHelp(id: string, lost: Missing, place: Place): void {
+  private alertOnPersistentFailure(id: string, placement: MissingPlacement, retry: NodeRetryState): void {
     const now = this.now();
-    if (place.saidAt !== undefined && now - place.saidAt < REMIND_MS) return;
-    place.saidAt = now;
+    if (retry.alertedAt !== undefined && now - retry.alertedAt < ALERT_REPEAT_MS) return;
+    retry.alertedAt = now;
     const { namespace } = this.settings;
-    const tried = place.refused
-      ? `could not be evaluated in ${place.tries} attempts (${place.refused}). Fix: nomad job eval -namespace ${namespace} -force-reschedule ${id}`
-      : `was evaluated ${place.tries} times without success. See: nomad ${lost.allocation ? `alloc status -namespace ${namespace} ${lost.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
-    const summary = `${id} is not running on ${lost.name}: ${whyNot(lost)}; the job ${tried}`;
+    const tried = retry.evaluationError
+      ? `could not be evaluated in ${retry.tries} attempts (${retry.evaluationError}). Fix: nomad job eval -namespace ${namespace} -force-reschedule ${id}`
+      : `was evaluated ${retry.tries} times without success. See: nomad ${placement.allocation ? `alloc status -namespace ${namespace} ${placement.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
+    const summary = `${id} is not running on ${placement.name}: ${describeMissingPlacement(placement)}; the job ${tried}`;
     this.log("error", summary);
     this.alert("critical", summary, {
       job: id,
-      node: lost.name,
-      allocation: lost.allocation?.ID ?? "none",
-      tries: place.tries,
+      node: placement.name,
+      allocation: placement.allocation?.ID ?? "none",
+      tries: retry.tries,
     });
   }
 
   /** Returns the evaluation and failure counts by job ID, for the metrics. */
-  reading(): Reading["systemJobs"] {
+  collectMetrics(): MetricsSnapshot["systemJobs"] {
     return { evaluations: Object.fromEntries(this.evaluations), failed: Object.fromEntries(this.failed) };
   }
 }
@@ -225,7 +225,7 @@ export class SystemJobs {
  * Returns whether a job's constraints exclude a node. Uses the registered job rather than the settings, because
  * deploying only the data-plane stack moves the backup stream without redeploying the guardian.
  */
-function excludes(job: Job, node: string): boolean {
+function isNodeExcluded(job: Job, node: string): boolean {
   return [job, ...(job.TaskGroups ?? [])]
     .flatMap(({ Constraints }) => Constraints ?? [])
     .some(
@@ -233,8 +233,8 @@ function excludes(job: Job, node: string): boolean {
     );
 }
 
-function whyNot({ allocation }: Missing): string {
+function describeMissingPlacement({ allocation }: MissingPlacement): string {
   return allocation
-    ? `its allocation ${allocation.ID.slice(0, 8)} ${allocation.ClientStatus === "failed" ? "failed" : "terminated"} (${reasonOf(allocation)})`
+    ? `its allocation ${allocation.ID.slice(0, 8)} ${allocation.ClientStatus === "failed" ? "failed" : "terminated"} (${describeAllocationFailure(allocation)})`
     : "it has no allocation there";
 }

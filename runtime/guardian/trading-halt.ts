@@ -3,25 +3,25 @@
  * switch on, and announces each halt and resume. Never ends a halt.
  */
 import {
-  FALLBACK_CONFIG,
-  findHalt,
-  formatRecord,
+  FALLBACK_CONFIG_ID,
+  findActiveHalt,
+  formatHaltRecord,
   formatSwitchReason,
   KILL_SWITCH_PATH,
-  parseRecord,
-  staysOn,
+  parseHaltRecord,
+  isKillSwitchLatched,
   type AgentConfig,
   type Halt,
   type HaltRecord,
   type KillSwitch,
 } from "./halt-record";
-import { call, describe, parsed } from "./http";
+import { sendHttpRequest, describeError, tryParseJson } from "./http";
 import type { Notify } from "./incident";
-import type { KvEntry, Switches } from "./rollback";
-import type { Runtime } from "./watch";
+import type { KvEntry, CutoverSwitches } from "./cutover-switches";
+import type { ClockAndLogger } from "./guardian";
 
 /** Identifies the last alert that was sent about a halt or its resume. */
-export interface Announcement {
+export interface HaltAnnouncement {
   since: string;
   resumed: boolean;
 }
@@ -34,15 +34,15 @@ export const HALT_CHECK_INTERVAL_MS = 1_000;
 /** Longer than the app's own 4 s timeout for reading its configuration. */
 const API_TIMEOUT_MS = 5_000;
 
-export class TradingHalt {
+export class TradingHaltEnforcer {
   /** The halt record as last read from Consul. */
   private record: HaltRecord | undefined;
   /** The active halt, if any. */
   halt: Halt | undefined;
   /** Whether the halt record has been read from Consul at least once. */
-  known = false;
+  hasReadRecord = false;
   /** The last announcement. Stored with the open incidents, so that a replacement guardian does not repeat it. */
-  announced: Announcement | undefined;
+  announced: HaltAnnouncement | undefined;
   private checking = false;
   private nextIdleCheckAt = -Infinity;
   private lastProblems = "";
@@ -53,8 +53,8 @@ export class TradingHalt {
    */
   constructor(
     private readonly settings: { api: string; apiToken: string; key: string; idleIntervalMs: number },
-    private readonly consul: Pick<Switches, "request">,
-    private readonly runtime: Runtime,
+    private readonly consul: Pick<CutoverSwitches, "request">,
+    private readonly runtime: ClockAndLogger,
     private readonly notify: Notify,
   ) {}
 
@@ -67,7 +67,7 @@ export class TradingHalt {
     this.checking = true;
     this.nextIdleCheckAt = this.runtime.now() + this.settings.idleIntervalMs;
     const problems: string[] = [];
-    const note = (error: unknown) => void problems.push(describe(error));
+    const note = (error: unknown) => void problems.push(describeError(error));
     try {
       // A resume writes Consul first and the kill switch second. Reading in the opposite order ensures that a resume is
       // never undone.
@@ -75,9 +75,9 @@ export class TradingHalt {
       const index = await this.readRecord().catch(note);
       // A halt that has not reached Consul yet is remembered while the API is down.
       const remembered = this.halt && formatSwitchReason(this.halt);
-      const halt = (this.halt = findHalt(this.record, [killSwitch?.reason, remembered]));
+      const halt = (this.halt = findActiveHalt(this.record, [killSwitch?.reason, remembered]));
       if (!halt) return;
-      if (killSwitch && !staysOn(killSwitch)) await this.enableKillSwitch(halt).catch(note);
+      if (killSwitch && !isKillSwitchLatched(killSwitch)) await this.enableKillSwitch(halt).catch(note);
       if (index !== undefined && this.record?.state !== "halted") await this.storeRecord(halt, index).catch(note);
       if (problems.length > 0 && problems.join() !== this.lastProblems)
         this.runtime.log("warning", `a layer of the trading halt cannot be checked or set: ${problems.join("; ")}`);
@@ -109,10 +109,10 @@ export class TradingHalt {
   private async readRecord(): Promise<number> {
     const { key } = this.settings;
     const { status, text } = await this.consul.request("GET", key, "consistent");
-    const entry: KvEntry | undefined = status === 404 ? { ModifyIndex: 0 } : parsed<KvEntry[]>(text)?.[0];
+    const entry: KvEntry | undefined = status === 404 ? { ModifyIndex: 0 } : tryParseJson<KvEntry[]>(text)?.[0];
     if (![200, 404].includes(status) || !entry) throw new Error(`GET of ${key} answered ${status}`);
-    this.record = parseRecord(Buffer.from(entry.Value ?? "", "base64").toString("utf8"));
-    this.known = true;
+    this.record = parseHaltRecord(Buffer.from(entry.Value ?? "", "base64").toString("utf8"));
+    this.hasReadRecord = true;
     return entry.ModifyIndex;
   }
 
@@ -122,7 +122,7 @@ export class TradingHalt {
       "PUT",
       key,
       `cas=${index}`,
-      formatRecord({ state: "halted", ...halt }),
+      formatHaltRecord({ state: "halted", ...halt }),
     );
     if (status !== 200) throw new Error(`PUT of ${key} answered ${status}`);
     if (text.trim() === "true") this.runtime.log("info", "stored the trading halt in Consul, for the gateways");
@@ -130,7 +130,7 @@ export class TradingHalt {
 
   private async readKillSwitch(): Promise<KillSwitch> {
     const config = await this.requestApi<AgentConfig>("GET", "/agent/config");
-    if (config.id === FALLBACK_CONFIG || typeof config.kill_switch !== "boolean")
+    if (config.id === FALLBACK_CONFIG_ID || typeof config.kill_switch !== "boolean")
       throw new Error("the app cannot read its kill switch");
     return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
   }
@@ -147,13 +147,13 @@ export class TradingHalt {
   private async requestApi<T>(method: string, path: string, body?: object): Promise<T> {
     const { api, apiToken } = this.settings;
     const headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
-    const { status, text } = await call(`${api}${path}`, {
+    const { status, text } = await sendHttpRequest(`${api}${path}`, {
       method,
       headers,
       body: body && JSON.stringify(body),
       timeoutMs: API_TIMEOUT_MS,
     });
-    const response = parsed<T>(text);
+    const response = tryParseJson<T>(text);
     if (status !== 200 || !response) throw new Error(`${method} ${path} answered ${status}`);
     return response;
   }

@@ -22,7 +22,7 @@ export type Sample = { readonly at: number } & (
   { readonly error: boolean } | { readonly count: number } | { readonly missing: string }
 );
 
-export interface Judgement {
+export interface TriggerResult {
   verdict: Verdict;
   /** The measured ratio or count, or null if there were too few samples with data. */
   value: number | null;
@@ -35,7 +35,7 @@ export interface Judgement {
 }
 
 /** Returns the samples within the window that ends at `now`. */
-export function within(samples: readonly Sample[], windowMs: number, now: number): Sample[] {
+export function samplesInWindow(samples: readonly Sample[], windowMs: number, now: number): Sample[] {
   return samples.filter((sample) => sample.at > now - windowMs && sample.at <= now);
 }
 
@@ -44,8 +44,8 @@ export function within(samples: readonly Sample[], windowMs: number, now: number
  * @param samples In chronological order.
  * @param now Milliseconds since the epoch.
  */
-export function judge(trigger: Trigger, samples: readonly Sample[], now: number): Judgement {
-  const inWindow = within(samples, trigger.windowMs, now);
+export function evaluateTrigger(trigger: Trigger, samples: readonly Sample[], now: number): TriggerResult {
+  const inWindow = samplesInWindow(samples, trigger.windowMs, now);
   const answers = inWindow.filter((sample) => !("missing" in sample));
   const counts = { answered: answers.length, attempted: inWindow.length };
   const { minimumSamples, threshold } = trigger;
@@ -67,28 +67,33 @@ export function judge(trigger: Trigger, samples: readonly Sample[], now: number)
       reason: `only ${answers.length} of ${inWindow.length} samples in ${span} hold data, ${minimumSamples} are needed; last: ${why}`,
     };
   }
-  const value = valueOf(answers);
+  const value = computeTriggerValue(answers);
   return value > threshold
-    ? { verdict: "fail", value, ...counts, reason: `${round(value)} is more than ${threshold} in ${span}` }
-    : { verdict: "pass", value, ...counts, reason: `${round(value)} is at most ${threshold} in ${span}` };
+    ? {
+        verdict: "fail",
+        value,
+        ...counts,
+        reason: `${roundToFourDecimals(value)} is more than ${threshold} in ${span}`,
+      }
+    : { verdict: "pass", value, ...counts, reason: `${roundToFourDecimals(value)} is at most ${threshold} in ${span}` };
 }
 
 /**
  * Returns the error ratio of probe samples. For count samples, returns the newest count, because each one covers the
  * entire window.
  */
-function valueOf(answers: readonly Sample[]): number {
+function computeTriggerValue(answers: readonly Sample[]): number {
   const newest = answers[answers.length - 1];
   if ("count" in newest) return newest.count;
   return answers.filter((sample) => "error" in sample && sample.error).length / answers.length;
 }
 
-function round(value: number): number {
+function roundToFourDecimals(value: number): number {
   return Math.round(value * 10_000) / 10_000;
 }
 
 /** Combines the triggers' verdicts: "fail" if any fails, "pass" if all pass, and otherwise "inconclusive". */
-export function overall(verdicts: readonly Verdict[]): Verdict {
+export function combineVerdicts(verdicts: readonly Verdict[]): Verdict {
   if (verdicts.includes("fail")) return "fail";
   return verdicts.length > 0 && verdicts.every((verdict) => verdict === "pass") ? "pass" : "inconclusive";
 }

@@ -12,10 +12,10 @@
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { generate } from "./bindings/generate.mjs";
+import { generateBindings } from "./bindings/generate.mjs";
 import { BindingsError, readProviders, schemaDir, verifySchemas } from "./bindings/providers.mjs";
 import { extractSchemas } from "./bindings/schemas.mjs";
-import { apply, differences } from "./bindings/tree.mjs";
+import { syncTree, diffTree } from "./bindings/tree.mjs";
 
 const repository = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -28,7 +28,7 @@ export async function main(argv, root = repository) {
     }).values;
     // Disables the HashiCorp Checkpoint requests of both cdktf and Terraform.
     process.env.CHECKPOINT_DISABLE = "1";
-    return await run(join(root, "bindings"), { check, schemas });
+    return await updateBindings(join(root, "bindings"), { check, schemas });
   } catch (error) {
     if (!(error instanceof BindingsError) && !error.code?.startsWith("ERR_PARSE_ARGS")) throw error;
     console.error(`bindings: ${error.message}`);
@@ -36,25 +36,25 @@ export async function main(argv, root = repository) {
   }
 }
 
-async function run(bindings, { check, schemas }) {
+async function updateBindings(bindings, { check, schemas }) {
   const providers = readProviders(bindings);
-  const settle = (dir, files) => (check ? differences(dir, files) : apply(dir, files));
+  const settle = (dir, files) => (check ? diffTree(dir, files) : syncTree(dir, files));
 
   const changes = [];
   if (schemas) changes.push(...settle(schemaDir(bindings), extractSchemas(providers, process.env)));
   verifySchemas(bindings, providers);
 
-  const generated = await generate(bindings, providers);
+  const generated = await generateBindings(bindings, providers);
   for (const [name, files] of generated) changes.push(...settle(`${bindings}/${name}`, files));
 
   const count = [...generated.values()].reduce((sum, files) => sum + files.size, 0);
   const named = changes.map(({ path, state }) => ({ state, path: relative(dirname(bindings), path) }));
-  report({ check, schemas, count, changes: named });
+  printChanges({ check, schemas, count, changes: named });
   return check && changes.length > 0 ? 1 : 0;
 }
 
 /** Prints one line for each file that differs (--check) or was updated, then a summary. */
-function report({ check, schemas, count, changes }) {
+function printChanges({ check, schemas, count, changes }) {
   const done = { missing: "added", changed: "changed", stale: "removed" };
   for (const { path, state } of changes) console.log(`${(check ? state : done[state]).padEnd(8)} ${path}`);
   if (changes.length === 0) return console.log(`bindings: ${count} files, all up to date`);

@@ -7,15 +7,21 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
-import { SOURCES } from "../../environments/place";
+import { SOURCE_ROOT } from "../../environments/source-root";
 import { EXIT } from "../command/exit-codes";
-import { instanceOfAdminKey } from "../systems/convex/admin-key";
-import { conformity } from "../data/convex/conformance";
+import { parseAdminKeyInstance } from "../systems/convex/admin-key";
+import { runConformanceChecks } from "../data/convex/conformance";
 import type { ConvexAccess } from "../systems/convex/access";
 
-async function convex({ url, adminKey }: { readonly url: string; readonly adminKey: string }): Promise<number> {
+async function checkConvexConformance({
+  url,
+  adminKey,
+}: {
+  readonly url: string;
+  readonly adminKey: string;
+}): Promise<number> {
   const key = adminKey.trim();
-  const name = instanceOfAdminKey(key);
+  const name = parseAdminKeyInstance(key);
   if (name === undefined) throw new Error("--admin-key is invalid: it must start with the instance name and a |");
   const access: ConvexAccess = {
     side: "nomad",
@@ -26,8 +32,11 @@ async function convex({ url, adminKey }: { readonly url: string; readonly adminK
   const folder = mkdtempSync(join(tmpdir(), "gvfx-conformance-"));
   let differences = 0;
   try {
-    const options = { folder, functions: join(SOURCES, "lab", "convex-app"), variables: process.env };
-    for await (const { what, differs } of conformity(access, { ...options, secret: process.env.INSTANCE_SECRET })) {
+    const options = { folder, functions: join(SOURCE_ROOT, "lab", "convex-app"), variables: process.env };
+    for await (const { what, differs } of runConformanceChecks(access, {
+      ...options,
+      secret: process.env.INSTANCE_SECRET,
+    })) {
       console.log(`${differs === undefined ? "ok  " : "FAIL"} ${what}${differs === undefined ? "" : `: ${differs}`}`);
       if (differs !== undefined) differences += 1;
     }
@@ -48,7 +57,7 @@ program
   .requiredOption("--admin-key <key>", "from its generate_admin_key.sh")
   .addHelpText("after", "\nIf INSTANCE_SECRET is set, admin keys derived from it are checked too.")
   .action(async (flags: { readonly url: string; readonly adminKey: string }) => {
-    process.exitCode = await convex(flags).catch((error: Error) => {
+    process.exitCode = await checkConvexConformance(flags).catch((error: Error) => {
       console.error(error.message);
       return EXIT.error;
     });

@@ -5,7 +5,7 @@ import * as z from "zod";
 import { ENV_CONTRACT, type EnvEntry } from "../../contracts/env";
 import { APP_SERVICE_JOB, type AppService } from "../../contracts/services";
 import { readText } from "../../contracts/text-file";
-import { SOURCES } from "../../environments/place";
+import { SOURCE_ROOT } from "../../environments/source-root";
 
 const CATALOG = "contracts/env-catalog.ts";
 
@@ -69,7 +69,7 @@ function importContract(path: string, checkOnly: boolean): void {
   if (changes === "") return;
   if (checkOnly)
     throw new Error(`${CATALOG} differs from ${path}\n${changes}\nFix: edit it, or run: npm run contracts -- ${path}`);
-  const target = join(SOURCES, CATALOG);
+  const target = join(SOURCE_ROOT, CATALOG);
   writeFileSync(target, replaceRecords(readText(target), entries));
   console.log(changes);
 }

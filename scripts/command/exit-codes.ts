@@ -24,14 +24,17 @@ export interface ExitCodes {
   readonly meanings?: string;
 }
 
-const declared = new WeakMap<Command, ExitCodes>();
+const declaredExitCodes = new WeakMap<Command, ExitCodes>();
 
 /** Overrides a command's exit codes, and returns the command. */
 export function declareExitCodes(command: Command, codes: ExitCodes): Command {
-  declared.set(command, codes);
+  declaredExitCodes.set(command, codes);
   return command;
 }
 
 export function readExitCodes(command: Command): ExitCodes & { readonly onError: number } {
-  return { onError: command.parent ? readExitCodes(command.parent).onError : EXIT.error, ...declared.get(command) };
+  return {
+    onError: command.parent ? readExitCodes(command.parent).onError : EXIT.error,
+    ...declaredExitCodes.get(command),
+  };
 }

@@ -16,12 +16,12 @@ export function exitWithError(error: unknown, logError: (text: string) => void =
  * the command has not finished.
  */
 export async function runToCompletion(command: Promise<unknown>, logError?: (text: string) => void): Promise<void> {
-  const left = (): void =>
+  const reportEarlyExit = (): void =>
     exitWithError(
       new Error("the command exited before it finished. Its changes so far remain, and it is safe to run again"),
       logError,
     );
-  process.once("beforeExit", left);
+  process.once("beforeExit", reportEarlyExit);
   await command.catch((error: unknown) => exitWithError(error, logError));
-  process.removeListener("beforeExit", left);
+  process.removeListener("beforeExit", reportEarlyExit);
 }

@@ -2,8 +2,8 @@
 import { quoted } from "../../contracts/shell";
 import { relative, resolve } from "node:path";
 import type { Command } from "commander";
-import { DEFAULT_ENVIRONMENT, selectorOf } from "../../environments/load";
-import { IN_CHECKOUT, SOURCES } from "../../environments/place";
+import { DEFAULT_ENVIRONMENT, environmentSelector } from "../../environments/load";
+import { IN_CHECKOUT, SOURCE_ROOT } from "../../environments/source-root";
 
 /** The command that runs gvfx here, without the GVFX_ENV prefix. */
 export const GVFX = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
@@ -13,13 +13,13 @@ export const GVFX = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
  * environment.
  */
 export function environmentPrefix(name: string): string {
-  const selector = selectorOf(name);
+  const selector = environmentSelector(name);
   if (selector === DEFAULT_ENVIRONMENT) return "";
   return `GVFX_ENV=${/^[\w./@:+-]+$/.test(selector) ? selector : quoted(selector)} `;
 }
 
 /** Returns the command that runs gvfx for the named environment, for example "GVFX_ENV=staging npm run gvfx --". */
-export function gvfxFor(name: string): string {
+export function gvfxInvocation(name: string): string {
   return environmentPrefix(name) + GVFX;
 }
 
@@ -42,7 +42,7 @@ export function requireCheckout(command: Command): void {
  * @param path relative to the source root
  */
 export function resolveSourceFile(path: string): string {
-  return relative(process.cwd(), resolve(SOURCES, path));
+  return relative(process.cwd(), resolve(SOURCE_ROOT, path));
 }
 
 /** Returns the words after `gvfx` that select a command, for example "data move undo". */

@@ -3,7 +3,7 @@
  * installation.
  */
 import { DEFAULT_ENVIRONMENT } from "../../environments/load";
-import { gvfxFor } from "./invocation";
+import { gvfxInvocation } from "./invocation";
 
 /** Matches the start of a JSON document. JSON output is read by programs, so commands in it are not expanded. */
 const JSON_DOCUMENT = /^(\{["\n}]|\[["{\n\]])/;
@@ -21,7 +21,7 @@ export function writeStderr(text: string): void {
  * program's name.
  */
 export function expandCommands(text: string): string {
-  return text.replace(/(?<=[:(`] ?)gvfx (?=[a-z])/g, `${gvfxFor(process.env.GVFX_ENV || DEFAULT_ENVIRONMENT)} `);
+  return text.replace(/(?<=[:(`] ?)gvfx (?=[a-z])/g, `${gvfxInvocation(process.env.GVFX_ENV || DEFAULT_ENVIRONMENT)} `);
 }
 
 /** Lines longer than this are hard to scan, and are split into sentences. */

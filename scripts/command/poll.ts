@@ -11,7 +11,7 @@ export interface PollOptions {
   readonly clock?: { now(): Date | number; wait(ms: number, signal?: AbortSignal): Promise<void> };
 }
 
-const CLOCK: NonNullable<PollOptions["clock"]> = {
+const SYSTEM_CLOCK: NonNullable<PollOptions["clock"]> = {
   now: () => performance.now(),
   wait: (ms, signal) => pause(ms, undefined, { signal }),
 };
@@ -20,15 +20,15 @@ const CLOCK: NonNullable<PollOptions["clock"]> = {
  * Polls until a result satisfies the predicate, and returns it. On timeout, returns the last result without throwing,
  * so the caller must check it.
  */
-export async function pollUntil<Seen>(
-  look: () => Promise<Seen>,
-  isSo: (seen: Seen) => boolean,
-  { ms, everyMs, signal, clock = CLOCK }: PollOptions,
-): Promise<Seen> {
+export async function pollUntil<Result>(
+  poll: () => Promise<Result>,
+  isDone: (result: Result) => boolean,
+  { ms, everyMs, signal, clock = SYSTEM_CLOCK }: PollOptions,
+): Promise<Result> {
   const end = Number(clock.now()) + ms;
   for (;;) {
-    const seen = await look();
-    if (isSo(seen) || Number(clock.now()) >= end) return seen;
+    const result = await poll();
+    if (isDone(result) || Number(clock.now()) >= end) return result;
     await clock.wait(everyMs, signal);
   }
 }

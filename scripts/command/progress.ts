@@ -47,8 +47,8 @@ const DRAW_EVERY_MS = 100;
 const LINE_EVERY_MS = 5_000;
 const BAR_CELLS = 24;
 /** Fraction of a step that must be complete before the remaining time is estimated. */
-const LEAST_SHARE = 0.02;
-const CLEAR = "\r\u001b[2K";
+const MIN_FRACTION_FOR_ESTIMATE = 0.02;
+const CLEAR_LINE = "\r\u001b[2K";
 
 /**
  * Writes one line for each finished step. On a terminal, one live line shows all running steps.
@@ -59,24 +59,24 @@ export function terminalProgress(stream: ProgressStream, clock: () => number = D
   const running = new Set<RunningStep>();
   let lastDrawn = -Infinity;
 
-  const clear = (): void => void (terminal && stream.write(CLEAR));
+  const clear = (): void => void (terminal && stream.write(CLEAR_LINE));
   const draw = (): void => {
     if (!terminal || running.size === 0) return;
     lastDrawn = clock();
     const text = [...running].map((step) => formatRunningStep(step, clock())).join(" | ");
-    stream.write(`${CLEAR}${text.slice(0, (stream.columns ?? 100) - 1)}`);
+    stream.write(`${CLEAR_LINE}${text.slice(0, (stream.columns ?? 100) - 1)}`);
   };
 
   return {
     step: (what, total) => {
-      const step: RunningStep = { what, total, done: 0, began: clock(), said: clock() };
-      let over = false;
+      const step: RunningStep = { what, total, done: 0, began: clock(), lastLoggedAt: clock() };
+      let finished = false;
       running.add(step);
       if (terminal) draw();
       else stream.write(`       ${what} ...\n`);
       const end = (mark: string, note: string | undefined): void => {
-        if (over) return;
-        over = true;
+        if (finished) return;
+        finished = true;
         running.delete(step);
         clear();
         stream.write(
@@ -88,11 +88,11 @@ export function terminalProgress(stream: ProgressStream, clock: () => number = D
         advance: (n) => {
           step.done += n;
           const now = clock();
-          if (over) return;
+          if (finished) return;
           if (terminal) {
             if (now - lastDrawn >= DRAW_EVERY_MS) draw();
-          } else if (now - step.said >= LINE_EVERY_MS) {
-            step.said = now;
+          } else if (now - step.lastLoggedAt >= LINE_EVERY_MS) {
+            step.lastLoggedAt = now;
             stream.write(`       ${formatRunningStep(step, now)}\n`);
           }
         },
@@ -108,26 +108,26 @@ interface RunningStep {
   readonly total: number | undefined;
   readonly began: number;
   done: number;
-  said: number;
+  lastLoggedAt: number;
 }
 
 function formatRunningStep({ what, total, done, began }: RunningStep, now: number): string {
   const took = formatElapsed(now - began);
-  if (total === undefined || total <= 0) return `${what}${done > 0 ? `: ${amount(done)}` : ""}, ${took}`;
+  if (total === undefined || total <= 0) return `${what}${done > 0 ? `: ${formatAmount(done)}` : ""}, ${took}`;
   const share = Math.min(1, done / total);
   const cells = Math.floor(share * BAR_CELLS);
   return `[${"#".repeat(cells)}${"-".repeat(BAR_CELLS - cells)}] ${Math.floor(share * 100)
     .toString()
-    .padStart(3)} % ${what}, ${took}${remaining(share, now - began)}`;
+    .padStart(3)} % ${what}, ${took}${formatRemainingTime(share, now - began)}`;
 }
 
 /**
  * Formats the estimated remaining time. Returns "" early in a step, when an estimate would be wrong by orders of
  * magnitude.
  */
-function remaining(share: number, elapsedMs: number): string {
-  if (elapsedMs < 1_000 || share < LEAST_SHARE || share >= 1) return "";
+function formatRemainingTime(share: number, elapsedMs: number): string {
+  if (elapsedMs < 1_000 || share < MIN_FRACTION_FOR_ESTIMATE || share >= 1) return "";
   return `, about ${formatElapsed((elapsedMs * (1 - share)) / share)} left`;
 }
 
-const amount = (n: number): string => n.toLocaleString("en-US");
+const formatAmount = (n: number): string => n.toLocaleString("en-US");

@@ -6,9 +6,12 @@ import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
 
 /** Runs `apply` while holding the deploy's claim. `apply` passes each line of Terraform's output to `onLine`. */
-export type UnderClaim = (stack: string, apply: (onLine: (line: string) => void) => Promise<void>) => Promise<void>;
+export type ClaimedApplyRunner = (
+  stack: string,
+  apply: (onLine: (line: string) => void) => Promise<void>,
+) => Promise<void>;
 
-export function underDeployClaim(task: ClaimContext): UnderClaim {
+export function createClaimedApplyRunner(task: ClaimContext): ClaimedApplyRunner {
   return (stack, apply) =>
     withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
       // If the claim is lost, only warn: stopping Terraform would leave a half-applied stack, and this deploy may be

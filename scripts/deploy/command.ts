@@ -9,13 +9,13 @@ import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
 import { createActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import { GVFX, gvfxFor } from "../command/invocation";
+import { GVFX, gvfxInvocation } from "../command/invocation";
 import { EXIT, declareExitCodes } from "../command/exit-codes";
 import { promptLine } from "../command/terminal";
-import { synthesizeCached } from "../systems/terraform/synthesized";
+import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { errorMessage } from "../command/format";
-import { GivenValues, type GivenDependencies } from "../keys/secrets/given";
+import { SecretValueSource, type ValueSourceDependencies } from "../keys/secrets/value-source";
 import { readSecretInput } from "../keys/secrets/init";
 import { connect } from "../systems/connect";
 import type { Connection } from "../systems/connection";
@@ -25,16 +25,16 @@ import { SshFailure } from "../systems/ssh";
 import { refuseVaultConflicts } from "../systems/vault-ownership";
 import { reviewAdoption } from "./adopt/review";
 import { needsFirstDeploy, runFirstDeploy, type CheckHealth, type FirstDeployOptions } from "./first/procedure";
-import { permitFirstBoot, volumeSystems, type VolumeSystems } from "./first/volumes";
-import { refuseDuringRestore, underDeployClaim } from "./claim";
-import { lackedSecrets } from "./secrets";
+import { permitFirstBoot, createFirstBootClients, type FirstBootClients } from "./first/volumes";
+import { refuseDuringRestore, createClaimedApplyRunner } from "./claim";
+import { describeMissingSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
-import { stacksNamed } from "./stack-names";
+import { parseStackNames } from "./stack-names";
 
 export interface DeployDependencies
   extends
     CommandIo,
-    Pick<GivenDependencies, "prompt">,
+    Pick<ValueSourceDependencies, "prompt">,
     Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets" | "reviewFoundation">>,
     Partial<Pick<FirstDeployOptions, "connect" | "openRegistry" | "volumes">> {
   /** Checks the platform's health. The command registry injects it, because deploy/ may not import health/. */
@@ -83,7 +83,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
           names: readonly string[],
           { yes, plan: reviewed, alone, dotenv }: Flags,
         ) => {
-          const stacks = stacksNamed(names);
+          const stacks = parseStackNames(names);
           await refuseDuringRestore(connection, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(
@@ -91,7 +91,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
             );
           if (dotenv !== undefined && names.length > 0)
             throw new Error(
-              `--dotenv applies only to a first deploy of all stacks, so nothing was deployed.\nFix: name no stack, or run ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
+              `--dotenv applies only to a first deploy of all stacks, so nothing was deployed.\nFix: name no stack, or run ${gvfxInvocation(env.name)} secrets init --dotenv ${dotenv}`,
             );
           const silent = yes || reviewed !== undefined;
           if (!silent && !ask)
@@ -99,16 +99,16 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
               "there is no terminal to ask for confirmation, so nothing was deployed.\nFix: add --yes, or --plan <file> with a reviewed plan",
             );
           const deployer = terraform(env);
-          const { volumes = (to: Connection) => volumeSystems(to, deployer) } = io;
+          const { volumes = (to: Connection) => createFirstBootClients(to, deployer) } = io;
           const options: DeployStacksOptions = {
             synthesize: synthesizeCached,
-            lackedSecrets: (_, jobs) => lackedSecrets(connection, jobs),
+            lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
             reviewFoundation: () => reviewFoundation(connection, signal),
             ...io,
-            permitFirstBoot: () => tryFirstBoot(env, volumes(connection), write),
+            permitFirstBoot: () => tryPermitFirstBoot(env, volumes(connection), write),
             terraform: deployer,
             ask: silent ? undefined : ask,
-            underClaim: underDeployClaim({ connection, logError, signal, yes, ask }),
+            underClaim: createClaimedApplyRunner({ connection, logError, signal, yes, ask }),
             reviewed,
             alone,
             write,
@@ -121,13 +121,13 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
               ...io,
               volumes,
               stacks: options,
-              secrets: readSecretInput(new GivenValues(io, variables), dotenv, logError),
+              secrets: readSecretInput(new SecretValueSource(io, variables), dotenv, logError),
             });
             return EXIT.ok;
           }
           if (dotenv !== undefined)
             logError(
-              `${dotenv} is not read after the first deploy. To add its secrets and compare its settings: ${gvfxFor(env.name)} secrets init --dotenv ${dotenv}`,
+              `${dotenv} is not read after the first deploy. To add its secrets and compare its settings: ${gvfxInvocation(env.name)} secrets init --dotenv ${dotenv}`,
             );
           const done = await deployStacks(env, stacks, options);
           return signal.aborted ? EXIT.interrupted : done ? EXIT.ok : EXIT.failed;
@@ -152,7 +152,11 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
  * Permits the volumes' first boot. Throws only for a lost volume, so that deploying data-plane alone needs no SSH
  * access: without a permit, the jobs refuse an empty volume themselves.
  */
-async function tryFirstBoot(env: Environment, volumes: VolumeSystems, write: (text: string) => void): Promise<void> {
+async function tryPermitFirstBoot(
+  env: Environment,
+  volumes: FirstBootClients,
+  write: (text: string) => void,
+): Promise<void> {
   try {
     write(await permitFirstBoot(env, volumes));
   } catch (error) {

@@ -1,11 +1,11 @@
 /** Deploys one stack by applying exactly one saved plan. Used by `gvfx deploy`, the lab and the pipeline. */
 import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
-import { planFile, withPlans } from "./diff/planned";
+import { planFile, withPlanFolder } from "./diff/planner";
 import { connectAsDeployer } from "../systems/terraform/nomad";
 import type { AnyStackId, Terraform } from "../systems/terraform/terraform";
-import type { UnderClaim } from "./claim";
-import { followDeployments } from "./follow";
+import type { ClaimedApplyRunner } from "./claim";
+import { followDeployments } from "./deployment-progress";
 
 export interface DeployOptions {
   readonly terraform: Pick<Terraform, "plan" | "show" | "applyPlan">;
@@ -17,7 +17,7 @@ export interface DeployOptions {
    * Holds a claim during the apply.
    * @default no claim, because `lab up` creates Consul itself and applies stacks in parallel
    */
-  readonly underClaim?: UnderClaim;
+  readonly underClaim?: ClaimedApplyRunner;
   readonly say: (line: string) => void;
   /**
    * On abort, Terraform finishes its running operations and starts no new ones.
@@ -26,23 +26,24 @@ export interface DeployOptions {
   readonly signal?: AbortSignal;
 }
 
-export type Deployed = "unchanged" | "declined" | "deployed";
+export type DeployOutcome = "unchanged" | "declined" | "deployed";
 
 /**
  * Plans a stack (or loads its reviewed plan), confirms the plan and applies it.
  * @throws Error that states what failed, including why Nomad rejected a job
  */
-export async function deployStack(env: Environment, stack: AnyStackId, options: DeployOptions): Promise<Deployed> {
+export async function deployStack(env: Environment, stack: AnyStackId, options: DeployOptions): Promise<DeployOutcome> {
   const { terraform, reviewed } = options;
-  if (reviewed !== undefined) return applied(env, stack, await terraform.show(stack, reviewed), reviewed, options);
-  return withPlans(env, async (folder) => {
+  if (reviewed !== undefined)
+    return confirmAndApply(env, stack, await terraform.show(stack, reviewed), reviewed, options);
+  return withPlanFolder(env, async (folder) => {
     const file = planFile(folder, stack);
     const plan = await terraform.plan(stack, file);
-    return plan === undefined ? "unchanged" : applied(env, stack, plan, file, options);
+    return plan === undefined ? "unchanged" : confirmAndApply(env, stack, plan, file, options);
   });
 }
 
-async function applied(
+async function confirmAndApply(
   env: Environment,
   stack: AnyStackId,
   plan: unknown,
@@ -54,15 +55,15 @@ async function applied(
     say,
     signal,
   }: DeployOptions,
-): Promise<Deployed> {
+): Promise<DeployOutcome> {
   if (!(await confirm(plan))) return "declined";
-  const jobs = jobsOf(stack, plan);
+  const jobs = listPlannedJobs(stack, plan);
   const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
   // Hide the "Outputs:" section: outputs are meant for programs, which read them with `terraform output`.
   let ended = false;
   const onLine = (line: string): void => {
     ended ||= line === "Outputs:";
-    if (!ended && tells(line, nomad !== undefined)) say(line);
+    if (!ended && shouldPrintLine(line, nomad !== undefined)) say(line);
   };
   await underClaim(stack, async (track) => {
     // Check for an interrupt here, because acquiring the claim can take seconds.
@@ -84,7 +85,7 @@ async function applied(
 }
 
 /** Lists the Nomad jobs that a plan creates, updates or replaces. */
-export function jobsOf(stack: string, plan: unknown): string[] {
+export function listPlannedJobs(stack: string, plan: unknown): string[] {
   return readPlan(stack, plan).changes.flatMap(({ type, address, action }) =>
     type === "nomad_job" && ["create", "update", "replace"].includes(action)
       ? [address.slice("nomad_job.".length)]
@@ -96,6 +97,6 @@ export function jobsOf(stack: string, plan: unknown): string[] {
  * Returns whether to print a line of Terraform's output. Drops blank lines, and a job's "Still modifying…" lines while
  * Nomad's more detailed progress is shown.
  */
-function tells(line: string, followed: boolean): boolean {
+function shouldPrintLine(line: string, followed: boolean): boolean {
   return line !== "" && !(followed && /^nomad_job\.\S+: Still /.test(line));
 }

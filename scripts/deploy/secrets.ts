@@ -2,7 +2,7 @@
  * Finds jobs whose secrets are missing from the secret store. Their deployment would otherwise wait for minutes and
  * then fail.
  */
-import { needsOf, readPaths, stateOf, type AtPath } from "../keys/secrets/state";
+import { missingSecretsByJob, readSecretPaths, computeSecretsState, type PathReadResult } from "../keys/secrets/state";
 import type { Connection } from "../systems/connection";
 import { MissingCredential } from "../systems/credentials";
 
@@ -10,10 +10,10 @@ import { MissingCredential } from "../systems/credentials";
  * Describes the missing secrets, one sentence per job. Returns nothing if there is no valid token for the secret store.
  * @param jobs the jobs that are about to be deployed
  */
-export async function lackedSecrets(connection: Connection, jobs: readonly string[]): Promise<string[]> {
+export async function describeMissingSecrets(connection: Connection, jobs: readonly string[]): Promise<string[]> {
   const paths = jobs.length === 0 ? undefined : await readPathsIfCredentialed(connection);
   if (!paths) return [];
-  return needsOf(stateOf(connection.env, paths)).flatMap(({ job, lacks }) => {
+  return missingSecretsByJob(computeSecretsState(connection.env, paths)).flatMap(({ job, lacks }) => {
     const fields = lacks.flatMap(({ secret, state }) => (state === "missing" ? [secret.field] : []));
     return jobs.includes(job) && fields.length > 0 ? [`${job} lacks ${fields.join(", ")}`] : [];
   });
@@ -23,9 +23,11 @@ export async function lackedSecrets(connection: Connection, jobs: readonly strin
  * Reads the secret store, or returns undefined without a valid token. These stacks deploy without such a token, so an
  * expired ~/.vault-token must not block them.
  */
-async function readPathsIfCredentialed(connection: Connection): Promise<ReadonlyMap<string, AtPath> | undefined> {
+async function readPathsIfCredentialed(
+  connection: Connection,
+): Promise<ReadonlyMap<string, PathReadResult> | undefined> {
   try {
-    return await readPaths(connection.secrets("read secrets"));
+    return await readSecretPaths(connection.secrets("read secrets"));
   } catch (error) {
     if (error instanceof MissingCredential) return undefined;
     throw error;

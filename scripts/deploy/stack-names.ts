@@ -6,7 +6,7 @@ import type { StackId } from "../systems/terraform/terraform";
  * Returns the named stacks in dependency order, or all stacks if none is named.
  * @throws Error for an unknown name, listing the valid ones
  */
-export function stacksNamed(names: readonly string[]): StackId[] {
+export function parseStackNames(names: readonly string[]): StackId[] {
   const unknown = names.filter((name) => !(STACK_IDS as readonly string[]).includes(name));
   if (unknown.length > 0)
     throw new Error(

@@ -5,29 +5,29 @@ import { findMissingState, missingStateError } from "../../constructs/state/miss
 import { STATEFUL_JOBS } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
 import { describePlan } from "./diff/describe";
-import { failedPlan } from "./diff/failed-plan";
+import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan } from "./diff/plan";
-import { pathsOf } from "./diff/planned";
-import { dangersOf, diffText, type StackOutcome } from "./diff/report";
+import { constructPathsByAddress } from "./diff/planner";
+import { listDestructiveChanges, formatDiffText, type StackOutcome } from "./diff/report";
 import { requireExistingState } from "../systems/terraform/former-states";
-import { gvfxFor } from "../command/invocation";
+import { gvfxInvocation } from "../command/invocation";
 import { isDisposable } from "../systems/connect";
 import { RunFailed } from "../systems/run";
-import { listed } from "./preview/words";
+import { joinWithAnd } from "./preview/shared-text";
 import { secretStoreName } from "../systems/secret-store";
 import { terraformBinary } from "../systems/terraform/binary";
-import type { Synthesized } from "../systems/terraform/synthesized";
+import type { SynthResult } from "../systems/terraform/synth-cache";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
-import type { UnderClaim } from "./claim";
-import { lookAtDependencies } from "./dependencies";
-import { deployStack, jobsOf } from "./deploy";
-import { isFirstDeploy, stepsAfterFirst } from "./next";
-import { mustBePlanOf } from "./reviewed";
+import type { ClaimedApplyRunner } from "./claim";
+import { checkStackDependencies } from "./dependencies";
+import { deployStack, listPlannedJobs } from "./deploy";
+import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
+import { assertPlanMatchesStack } from "./reviewed-plan";
 
 export interface DeployStacksOptions {
   readonly terraform: Terraform;
   /** Synthesizes the stacks from the current environment and source files. */
-  readonly synthesize: (env: Environment) => Promise<Synthesized>;
+  readonly synthesize: (env: Environment) => Promise<SynthResult>;
   /** Describes the missing secrets that the jobs would wait for, one sentence per job. */
   readonly lackedSecrets: (env: Environment, jobs: readonly string[]) => Promise<readonly string[]>;
   /** Describes what foundation does to an existing cluster, before the confirmation. Throws to refuse. @default nothing */
@@ -36,7 +36,7 @@ export interface DeployStacksOptions {
   readonly permitFirstBoot?: () => Promise<void>;
   /** Prompts the operator for confirmation. @default plans are applied without confirmation */
   readonly ask?: (question: string) => Promise<string>;
-  readonly underClaim?: UnderClaim;
+  readonly underClaim?: ClaimedApplyRunner;
   /** Path of a saved plan that an operator has reviewed. Valid only when deploying a single stack. */
   readonly reviewed?: string;
   /** Deploy even if an earlier stack has pending changes. */
@@ -58,10 +58,10 @@ export async function deployStacks(
   const steps: string[] = [];
   for (const stack of ids) {
     if (options.signal.aborted) return false;
-    const { made, first } = await prepare(env, stack, options);
+    const { made, first } = await prepareStackDeploy(env, stack, options);
     if (!(await planAndApply(env, stack, made, ids, options))) return false;
     if (!first || isDisposable(env)) continue;
-    steps.push(...stepsAfterFirst(env, stack));
+    steps.push(...stepsAfterFirstDeploy(env, stack));
     // Stop after foundation's first deploy: the later stacks need secrets that do not exist yet.
     if (stack === "foundation") break;
   }
@@ -71,7 +71,7 @@ export async function deployStacks(
 
 /** Deploys one stack like {@link deployStacks}, but does not print the next steps. */
 export async function deployOneStack(env: Environment, stack: StackId, options: DeployStacksOptions): Promise<boolean> {
-  const { made } = await prepare(env, stack, options);
+  const { made } = await prepareStackDeploy(env, stack, options);
   return planAndApply(env, stack, made, [stack], options);
 }
 
@@ -79,11 +79,11 @@ export async function deployOneStack(env: Environment, stack: StackId, options: 
  * Synthesizes the stacks, and determines whether this is the stack's first deploy. Throws if its Terraform state is
  * lost.
  */
-async function prepare(
+async function prepareStackDeploy(
   env: Environment,
   stack: StackId,
   { synthesize, terraform }: DeployStacksOptions,
-): Promise<{ readonly made: Synthesized; readonly first: boolean }> {
+): Promise<{ readonly made: SynthResult; readonly first: boolean }> {
   requireExistingState(env);
   const missing = findMissingState(env, stack);
   if (missing) throw missing;
@@ -98,39 +98,44 @@ async function prepare(
 async function planAndApply(
   env: Environment,
   stack: StackId,
-  made: Synthesized,
+  made: SynthResult,
   ids: readonly StackId[],
   options: DeployStacksOptions,
 ): Promise<boolean> {
   const { terraform, lackedSecrets, ask, underClaim, reviewed, alone, write, signal } = options;
-  const gvfx = gvfxFor(env.name);
+  const gvfx = gvfxInvocation(env.name);
   const before = made.stacks[stack].dependencies.filter(
     (id) => id !== "lab" && !ids.includes(id as StackId),
   ) as StackId[];
-  const { refused, notes } = alone ? { refused: [], notes: [] } : await lookAtDependencies(env, before, terraform);
+  const { refused, notes } = alone ? { refused: [], notes: [] } : await checkStackDependencies(env, before, terraform);
   if (refused.length > 0)
     throw new Error(
-      `${stack} was not deployed: ${listed(refused)}.\nFix: ${gvfx} deploy ${[...before, stack].join(" ")}; or add --alone, if ${stack} does not need those changes`,
+      `${stack} was not deployed: ${joinWithAnd(refused)}.\nFix: ${gvfx} deploy ${[...before, stack].join(" ")}; or add --alone, if ${stack} does not need those changes`,
     );
   for (const note of notes) write(note);
   if (reviewed !== undefined)
-    await mustBePlanOf(stack, readFileSync(join(terraform.folder(stack), "cdk.tf.json"), "utf8"), reviewed, gvfx);
+    await assertPlanMatchesStack(
+      stack,
+      readFileSync(join(terraform.folder(stack), "cdk.tf.json"), "utf8"),
+      reviewed,
+      gvfx,
+    );
 
-  const paths = pathsOf(made.stacks[stack]);
-  const told = (outcome: StackOutcome): string =>
-    diffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
+  const paths = constructPathsByAddress(made.stacks[stack]);
+  const formatOutcome = (outcome: StackOutcome): string =>
+    formatDiffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
   const confirm = async (plan: unknown): Promise<boolean> => {
     const outcome: StackOutcome = { outcome: "planned", ...describePlan(readPlan(stack, plan), paths) };
-    write(told(outcome));
-    const lacked = await lackedSecrets(env, jobsOf(stack, plan));
+    write(formatOutcome(outcome));
+    const lacked = await lackedSecrets(env, listPlannedJobs(stack, plan));
     if (lacked.length > 0)
       throw new Error(
         `${stack} was not deployed: its jobs would wait for secrets that are not in ${secretStoreName(env)}.\n  ${lacked.join("\n  ")}\nFix: ${gvfx} secrets init`,
       );
     const review = stack === "foundation" ? await options.reviewFoundation?.() : undefined;
     if (review) write(review);
-    const dangers = dangersOf({ environment: env.name, stacks: [outcome], guardrails: { held: 0 } });
-    if (ask && !(await confirmed(stack, dangers.length > 0, ask))) return false;
+    const dangers = listDestructiveChanges({ environment: env.name, stacks: [outcome], guardrails: { held: 0 } });
+    if (ask && !(await promptForConfirmation(stack, dangers.length > 0, ask))) return false;
     if (createsStatefulJob(stack, plan)) await options.permitFirstBoot?.();
     return true;
   };
@@ -155,7 +160,7 @@ async function planAndApply(
     return outcome !== "declined";
   } catch (error) {
     if (!(error instanceof RunFailed) || !error.command.startsWith(`${terraformBinary()} plan`)) throw error;
-    throw new Error(told(failedPlan(stack, error, paths)), { cause: error });
+    throw new Error(formatOutcome(describeFailedPlan(stack, error, paths)), { cause: error });
   }
 }
 
@@ -163,7 +168,7 @@ async function planAndApply(
  * Asks for confirmation. A destructive deploy requires typing the stack's name, because "y" can be pressed out of
  * habit.
  */
-async function confirmed(
+async function promptForConfirmation(
   stack: string,
   dangerous: boolean,
   ask: (question: string) => Promise<string>,

@@ -9,7 +9,7 @@ export interface Interval {
 }
 
 /** An interval in which one worker instance ran or was connected. */
-export interface Held extends Interval {
+export interface InstanceInterval extends Interval {
   readonly instance: string;
 }
 
@@ -20,7 +20,7 @@ export interface Overlap extends Interval {
 }
 
 /** Returns the intervals in which two or more instances ran, in order, with adjacent ones merged. */
-export function overlapsOf(times: readonly Held[]): Overlap[] {
+export function findOverlaps(times: readonly InstanceInterval[]): Overlap[] {
   const edges = times
     .flatMap(({ instance, from, to }) =>
       to > from
@@ -51,7 +51,7 @@ export function overlapsOf(times: readonly Held[]): Overlap[] {
 }
 
 /** Returns the intervals inside the window in which no worker ran, in order. */
-export function gapsOf(times: readonly Interval[], window: Interval): Interval[] {
+export function findGaps(times: readonly Interval[], window: Interval): Interval[] {
   const gaps: Interval[] = [];
   let until = window.from;
   for (const { from, to } of times.toSorted((a, b) => a.from - b.from)) {
@@ -64,7 +64,7 @@ export function gapsOf(times: readonly Interval[], window: Interval): Interval[]
 }
 
 /** Clips the intervals to the window, and drops those outside it. */
-export function within<T extends Interval>(intervals: readonly T[], window: Interval): T[] {
+export function clipToWindow<T extends Interval>(intervals: readonly T[], window: Interval): T[] {
   return intervals
     .map((interval) => ({
       ...interval,
@@ -75,17 +75,17 @@ export function within<T extends Interval>(intervals: readonly T[], window: Inte
 }
 
 /** Returns the longest interval (the first one in a tie), or undefined for an empty list. */
-export function longest<T extends Interval>(intervals: readonly T[]): T | undefined {
+export function longestInterval<T extends Interval>(intervals: readonly T[]): T | undefined {
   return intervals.reduce<T | undefined>(
-    (best, interval) => (best && lengthOf(best) >= lengthOf(interval) ? best : interval),
+    (best, interval) => (best && intervalLength(best) >= intervalLength(interval) ? best : interval),
     undefined,
   );
 }
 
-export function lengthOf({ from, to }: Interval): number {
+export function intervalLength({ from, to }: Interval): number {
   return to - from;
 }
 
-export function sumOf(intervals: readonly Interval[]): number {
-  return intervals.reduce((sum, interval) => sum + lengthOf(interval), 0);
+export function totalLength(intervals: readonly Interval[]): number {
+  return intervals.reduce((sum, interval) => sum + intervalLength(interval), 0);
 }

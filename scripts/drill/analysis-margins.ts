@@ -2,14 +2,14 @@
 import { HEARTBEAT_TTL_SPREAD, NOMAD_ELECTION, SESSION_TTL_MULTIPLE } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import {
-  BOUNDS,
+  BOUND_IDS,
   FROZEN_AFTER_MS,
   TICK_MS,
   type BoundId,
   type CaseRun,
   type DrillReport,
   type LeasePhase,
-  type Stretch,
+  type RunningInterval,
 } from "./result";
 
 /**
@@ -20,7 +20,7 @@ import {
  */
 export type MarginId = BoundId | "dead-after" | "take-over" | "detection" | "detection-leader";
 
-export interface Margin {
+export interface TimingMargin {
   /** The longest of the samples. */
   readonly measuredMs: number;
   /** The limit that `measuredMs` must not exceed, in milliseconds. */
@@ -29,36 +29,36 @@ export interface Margin {
 }
 
 /** Returns the margins for which the report has samples, by id. */
-export function marginsOf(report: DrillReport): Partial<Record<MarginId, Margin>> {
+export function computeMargins(report: DrillReport): Partial<Record<MarginId, TimingMargin>> {
   const runs = report.runs.filter(({ error }) => error === null);
-  const value = (name: string): number => durationOf(report.settings.values[name]);
+  const value = (name: string): number => parseDurationMs(report.settings.values[name]);
   const expiryMs = SESSION_TTL_MULTIPLE * value("lease.ttl");
   const lost = runs.filter(({ expectations }) => expectations.some(({ bound }) => bound?.id === "node-lost"));
   const ofLeader = (run: CaseRun): boolean => run.caseId.includes("leader");
   const all: [MarginId, number, readonly number[]][] = [
-    ...BOUNDS.map((id): [MarginId, number, readonly number[]] => {
+    ...BOUND_IDS.map((id): [MarginId, number, readonly number[]] => {
       const found = runs.flatMap(({ expectations }) =>
         expectations.flatMap(({ bound }) => (bound?.id === id ? [bound] : [])),
       );
       return [id, Math.min(...found.map(({ ofMs }) => ofMs)), found.map(({ measuredMs }) => measuredMs)];
     }),
-    ["dead-after", value("lease.deadAfter"), runs.flatMap(deathsOf)],
+    ["dead-after", value("lease.deadAfter"), runs.flatMap(measureShutdownTimes)],
     // A standby tries to acquire the lease once per `renewEvery`. An attempt just before the lock-delay ends fails, and
     // costs another interval.
     [
       "take-over",
       expiryMs + value("lease.lockDelay") + 2 * value("lease.renewEvery"),
-      lost.flatMap((run) => takeOversOf(run, expiryMs)),
+      lost.flatMap((run) => measureTakeoverTimes(run, expiryMs)),
     ],
     [
       "detection",
       HEARTBEAT_TTL_SPREAD * value("nomad.minHeartbeatTtl") + value("nomad.heartbeatGrace"),
-      lost.filter((run) => !ofLeader(run)).flatMap(replacementsOf),
+      lost.filter((run) => !ofLeader(run)).flatMap(measureReplacementTimes),
     ],
     [
       "detection-leader",
       NOMAD_ELECTION.milliseconds + value("nomad.failoverHeartbeatTtl"),
-      lost.filter(ofLeader).flatMap(replacementsOf),
+      lost.filter(ofLeader).flatMap(measureReplacementTimes),
     ],
   ];
   return Object.fromEntries(
@@ -68,7 +68,7 @@ export function marginsOf(report: DrillReport): Partial<Record<MarginId, Margin>
   );
 }
 
-function durationOf(text: string | undefined): number {
+function parseDurationMs(text: string | undefined): number {
   return text === undefined ? Number.NaN : Duration.parse(text).milliseconds;
 }
 
@@ -76,17 +76,17 @@ function durationOf(text: string | undefined): number {
  * Matches the reason that the lease wrapper logs when it stops its worker because renewals failed
  * (runtime/worker-lease/protocol.ts).
  */
-const NO_RENEWAL = /^no renewal for (\d+) ms/;
+const NO_RENEWAL_PATTERN = /^no renewal for (\d+) ms/;
 
 /**
  * A lease is released as soon as its worker is known to be dead. A later "releasing" phase belongs to a standby's
  * failed attempt.
  */
-const GIVEN_BACK_WITHIN_MS = 2_000;
+const LEASE_RELEASE_WINDOW_MS = 2_000;
 
 /** Returns when the last successful renewal was sent, derived from the phase's logged reason. */
-function renewedAt({ at, reason }: LeasePhase): number | undefined {
-  const silent = NO_RENEWAL.exec(reason ?? "")?.[1];
+function lastRenewalTime({ at, reason }: LeasePhase): number | undefined {
+  const silent = NO_RENEWAL_PATTERN.exec(reason ?? "")?.[1];
   return silent === undefined ? undefined : at - Number(silent);
 }
 
@@ -94,12 +94,12 @@ function renewedAt({ at, reason }: LeasePhase): number | undefined {
  * Returns, for each time a wrapper gave up its lease, the milliseconds from the last renewal until all its processes
  * were dead. Frozen wrappers are excluded, because their workers were not running either.
  */
-export function deathsOf({ phases, stretches }: CaseRun): number[] {
-  return allocations(phases).flatMap((own) =>
+export function measureShutdownTimes({ phases, stretches }: CaseRun): number[] {
+  return groupPhasesByAllocation(phases).flatMap((own) =>
     own.flatMap((phase, index) => {
-      const renewed = renewedAt(phase);
-      if (renewed === undefined || (index > 0 && renewedAt(own[index - 1]) !== undefined)) return [];
-      const ran = stretchAt(stretches, phase.node, renewed);
+      const renewed = lastRenewalTime(phase);
+      if (renewed === undefined || (index > 0 && lastRenewalTime(own[index - 1]) !== undefined)) return [];
+      const ran = findLeasedIntervalAt(stretches, phase.node, renewed);
       if (!ran || ran.to < phase.at - FROZEN_AFTER_MS) return [];
       const dead = own.slice(index).find((later) => later.phase === "releasing");
       return [Math.max(dead?.at ?? 0, ran.to + (dead ? 0 : TICK_MS)) - renewed];
@@ -113,7 +113,7 @@ export function deathsOf({ phases, stretches }: CaseRun): number[] {
  * instead, which is up to a second later.
  * @param expiryMs time after which Consul expires a session; a holder that entered standby later is not sampled
  */
-export function takeOversOf({ phases, stretches }: CaseRun, expiryMs: number): number[] {
+export function measureTakeoverTimes({ phases, stretches }: CaseRun, expiryMs: number): number[] {
   const inOrder = phases.toSorted((a, b) => a.at - b.at);
   return inOrder.flatMap((taken) => {
     // The previous holder is identified by its ticks, because a killed node's log is lost.
@@ -122,10 +122,10 @@ export function takeOversOf({ phases, stretches }: CaseRun, expiryMs: number): n
       .sort((a, b) => b.to - a.to)[0];
     if (taken.phase !== "active" || !earlier) return [];
     const until = inOrder.filter(({ node, at }) => node === earlier.node && at > earlier.from && at < taken.at);
-    const silent = until.map(renewedAt).find((at) => at !== undefined);
+    const silent = until.map(lastRenewalTime).find((at) => at !== undefined);
     if (
       silent === undefined &&
-      until.some(({ phase, at }) => phase === "releasing" && Math.abs(at - earlier.to) < GIVEN_BACK_WITHIN_MS)
+      until.some(({ phase, at }) => phase === "releasing" && Math.abs(at - earlier.to) < LEASE_RELEASE_WINDOW_MS)
     )
       return [];
     const from = silent ?? earlier.to;
@@ -138,20 +138,24 @@ export function takeOversOf({ phases, stretches }: CaseRun, expiryMs: number): n
  * Returns the milliseconds from the first fault until a new lease wrapper entered standby, as a list of at most one
  * sample.
  */
-export function replacementsOf({ phases, events }: CaseRun): number[] {
+export function measureReplacementTimes({ phases, events }: CaseRun): number[] {
   const fault = Math.min(...events.filter(({ kind }) => kind === "fault").map(({ at }) => at));
   const first = phases.filter(({ at, reason }) => at > fault && reason === "starting").map(({ at }) => at);
   return first.length > 0 ? [Math.min(...first) - fault] : [];
 }
 
 /** Groups lease phases by allocation, each group in time order. */
-function allocations(phases: readonly LeasePhase[]): LeasePhase[][] {
+function groupPhasesByAllocation(phases: readonly LeasePhase[]): LeasePhase[][] {
   const names = [...new Set(phases.map(({ allocation }) => allocation))];
   return names.map((name) => phases.filter(({ allocation }) => allocation === name).sort((a, b) => a.at - b.at));
 }
 
 /** Returns the interval in which a leased worker was running on the given node at the given time. */
-function stretchAt(stretches: readonly Stretch[], node: string, at: number): Stretch | undefined {
+function findLeasedIntervalAt(
+  stretches: readonly RunningInterval[],
+  node: string,
+  at: number,
+): RunningInterval | undefined {
   return stretches.find(
     (stretch) => stretch.policy === "lease" && stretch.node === node && stretch.from <= at && stretch.to >= at,
   );

@@ -1,29 +1,29 @@
 /** Summarizes the repetitions of each drill case. */
 import { groupBy } from "../command/collections";
 import {
-  passed,
+  hasRunPassed,
   POLICIES,
   type CaseRun,
   type DrillReport,
-  type Duplicates,
+  type DuplicateCounts,
   type Policy,
   type PolicyMeasures,
 } from "./result";
 
 /** The worst and the median value of a measurement across repetitions. */
-export interface Spread {
+export interface WorstAndMedian {
   readonly worst: number;
   readonly median: number;
 }
 
 export interface PolicySummary {
-  readonly overlapMs: Spread;
-  readonly overlapAtMostMs: Spread;
-  readonly connectionOverlapMs: Spread;
-  readonly longestGapMs: Spread;
+  readonly overlapMs: WorstAndMedian;
+  readonly overlapAtMostMs: WorstAndMedian;
+  readonly connectionOverlapMs: WorstAndMedian;
+  readonly longestGapMs: WorstAndMedian;
   /** Null when a worker was down at the end of one repetition or more. */
-  readonly downForMs: Spread | null;
-  readonly starts: Spread;
+  readonly downForMs: WorstAndMedian | null;
+  readonly starts: WorstAndMedian;
   /** Number of repetitions in which the worker ran without interruption. */
   readonly undisturbed: number;
 }
@@ -42,33 +42,34 @@ export interface CaseSummary {
   /** Null when no repetition measured anything. */
   readonly policies: Readonly<Record<Policy, PolicySummary>> | null;
   /** Duplicate counts, summed over the repetitions. */
-  readonly duplicates: Duplicates;
+  readonly duplicates: DuplicateCounts;
   /** Recovery time; null if any repetition did not recover in time. */
-  readonly recoveredMs: Spread | null;
+  readonly recoveredMs: WorstAndMedian | null;
 }
 
 /** Returns one summary per case, in the order in which the cases first ran. */
-export function summariesOf({ runs }: Pick<DrillReport, "runs">): CaseSummary[] {
-  return [...groupBy(runs, ({ caseId }) => caseId).values()].map(summaryOf);
+export function summarizeCases({ runs }: Pick<DrillReport, "runs">): CaseSummary[] {
+  return [...groupBy(runs, ({ caseId }) => caseId).values()].map(summarizeCase);
 }
 
-function summaryOf(runs: readonly CaseRun[]): CaseSummary {
+function summarizeCase(runs: readonly CaseRun[]): CaseSummary {
   const [{ caseId, title, group }] = runs;
   const measured = runs.filter(({ error }) => error === null);
   const expectations = measured.flatMap((run) => run.expectations);
-  const count = (of: keyof Duplicates): number => measured.reduce((sum, { duplicates }) => sum + duplicates[of], 0);
+  const count = (of: keyof DuplicateCounts): number =>
+    measured.reduce((sum, { duplicates }) => sum + duplicates[of], 0);
   return {
     caseId,
     title,
     group,
     runs: runs.length,
     measured: measured.length,
-    passed: runs.filter(passed).length,
+    passed: runs.filter(hasRunPassed).length,
     expectations: { held: expectations.filter(({ held }) => held).length, of: expectations.length },
     policies:
       measured.length === 0
         ? null
-        : byPolicy((policy) => policySummary(measured.map(({ measures }) => measures[policy]))),
+        : mapPolicies((policy) => policySummary(measured.map(({ measures }) => measures[policy]))),
     duplicates: {
       orders: count("orders"),
       ordersSent: count("ordersSent"),
@@ -77,34 +78,34 @@ function summaryOf(runs: readonly CaseRun[]): CaseSummary {
       runs: count("runs"),
       rows: count("rows"),
     },
-    recoveredMs: spreadUnlessNull(measured.map(({ recoveredMs }) => recoveredMs)),
+    recoveredMs: worstAndMedianOrNull(measured.map(({ recoveredMs }) => recoveredMs)),
   };
 }
 
 function policySummary(all: readonly PolicyMeasures[]): PolicySummary {
-  const of = (value: (measures: PolicyMeasures) => number): Spread => spread(all.map(value));
+  const of = (value: (measures: PolicyMeasures) => number): WorstAndMedian => worstAndMedian(all.map(value));
   return {
     overlapMs: of(({ overlapMs }) => overlapMs),
     overlapAtMostMs: of(({ overlapAtMostMs }) => overlapAtMostMs),
     connectionOverlapMs: of(({ connectionOverlapMs }) => connectionOverlapMs),
     longestGapMs: of(({ longestGapMs }) => longestGapMs),
-    downForMs: spreadUnlessNull(all.map(({ downForMs }) => downForMs)),
+    downForMs: worstAndMedianOrNull(all.map(({ downForMs }) => downForMs)),
     starts: of(({ starts }) => starts),
     undisturbed: all.filter(({ undisturbed }) => undisturbed).length,
   };
 }
 
-function byPolicy<T>(of: (policy: Policy) => T): Record<Policy, T> {
+function mapPolicies<T>(of: (policy: Policy) => T): Record<Policy, T> {
   return Object.fromEntries(POLICIES.map((policy) => [policy, of(policy)])) as Record<Policy, T>;
 }
 
-function spreadUnlessNull(values: readonly (number | null)[]): Spread | null {
+function worstAndMedianOrNull(values: readonly (number | null)[]): WorstAndMedian | null {
   const known = values.filter((value) => value !== null);
-  return known.length === 0 || known.length < values.length ? null : spread(known);
+  return known.length === 0 || known.length < values.length ? null : worstAndMedian(known);
 }
 
 /** Returns the maximum and the median of a non-empty list. */
-export function spread(values: readonly number[]): Spread {
+export function worstAndMedian(values: readonly number[]): WorstAndMedian {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = (sorted.length - 1) / 2;
   return { worst: sorted[sorted.length - 1], median: (sorted[Math.floor(middle)] + sorted[Math.ceil(middle)]) / 2 };
@@ -117,18 +118,21 @@ export function spread(values: readonly number[]): Spread {
  */
 export type Verdict = "held" | "failed" | "incomplete";
 
-type Asked = Pick<DrillReport, "runs" | "notRun" | "settings">;
+type VerdictInput = Pick<DrillReport, "runs" | "notRun" | "settings">;
 
-export function verdictOf(report: Asked): Verdict {
+export function drillVerdict(report: VerdictInput): Verdict {
   const { runs, notRun } = report;
-  if (runs.some((run) => run.error === null && !passed(run))) return "failed";
-  return runs.length > 0 && notRun.length === 0 && runsMissing(report) === 0 && runs.every(passed)
+  if (runs.some((run) => run.error === null && !hasRunPassed(run))) return "failed";
+  return runs.length > 0 && notRun.length === 0 && countMissingRuns(report) === 0 && runs.every(hasRunPassed)
     ? "held"
     : "incomplete";
 }
 
 /** Counts the repetitions that were requested but never started, as in an interrupted drill. */
-export function runsMissing({ runs, settings: { cases, repetitions } }: Pick<Asked, "runs" | "settings">): number {
+export function countMissingRuns({
+  runs,
+  settings: { cases, repetitions },
+}: Pick<VerdictInput, "runs" | "settings">): number {
   return cases.reduce(
     (sum, id) => sum + Math.max(0, repetitions - runs.filter(({ caseId }) => caseId === id).length),
     0,

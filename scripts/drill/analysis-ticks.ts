@@ -3,7 +3,7 @@
  * <instance>`.
  */
 import { groupBy } from "../command/collections";
-import { FROZEN_AFTER_MS, type Policy, type Stretch } from "./result";
+import { FROZEN_AFTER_MS, type Policy, type RunningInterval } from "./result";
 
 export interface Tick {
   readonly seq: number;
@@ -14,22 +14,22 @@ export interface Tick {
   readonly instance: string;
 }
 
-export interface TickLines {
+export interface ParsedTicks {
   readonly ticks: readonly Tick[];
   /** Lines that are not valid ticks. The only expected one is the last line of a worker that was killed mid-write. */
   readonly unreadable: readonly string[];
 }
 
-const LINE = /^(\d+) (\d+(?:\.\d+)?) (\d+(?:\.\d+)?) (\S+)$/;
+const TICK_LINE_PATTERN = /^(\d+) (\d+(?:\.\d+)?) (\d+(?:\.\d+)?) (\S+)$/;
 
-export function readTicks(text: string): TickLines {
+export function parseTicks(text: string): ParsedTicks {
   const ticks: Tick[] = [];
   const unreadable: string[] = [];
   // Text after the last newline is a truncated line, which could parse as a valid tick with wrong values.
   const lines = text.split("\n");
   const half = lines.pop();
   for (const line of lines) {
-    const [, seq, at, wall, instance] = LINE.exec(line) ?? [];
+    const [, seq, at, wall, instance] = TICK_LINE_PATTERN.exec(line) ?? [];
     if (instance !== undefined) ticks.push({ seq: Number(seq), at: Number(at), wall: Number(wall), instance });
     else if (line !== "") unreadable.push(line);
   }
@@ -42,13 +42,13 @@ export function readTicks(text: string): TickLines {
  * counts as one millisecond, so that it still shows as an overlap if another worker was running.
  * @param frozenAfterMs a longer pause between two ticks ends an interval
  */
-export function stretchesOf(
+export function groupTicksIntoIntervals(
   policy: Policy,
   node: string,
   ticks: readonly Tick[],
   frozenAfterMs = FROZEN_AFTER_MS,
-): Stretch[] {
-  const stretches: Stretch[] = [];
+): RunningInterval[] {
+  const stretches: RunningInterval[] = [];
   for (const [instance, group] of groupBy(ticks, (tick) => tick.instance)) {
     const own = group.map(({ at }) => at).sort((a, b) => a - b);
     let first = 0;

@@ -1,71 +1,71 @@
 /** Computes one policy's measurements for one run of a case, from the ticks and the exchange's record. */
 import {
-  longest,
-  gapsOf,
-  lengthOf,
-  overlapsOf,
-  sumOf,
-  within,
-  type Held,
+  longestInterval,
+  findGaps,
+  intervalLength,
+  findOverlaps,
+  totalLength,
+  clipToWindow,
+  type InstanceInterval,
   type Interval,
   type Overlap,
 } from "./analysis-intervals";
 import {
   FROZEN_AFTER_MS,
-  STALLED_FOR_MS,
+  MAX_STALL_MS,
   TICK_MS,
   type CaseRun,
-  type Connection,
+  type ExchangeConnection,
   type DrillEvent,
   type Policy,
   type PolicyMeasures,
-  type Stretch,
+  type RunningInterval,
 } from "./result";
 
 /**
  * Shortest pause in ticks that counts as a freeze. In a shorter one, the worker may only have been starved of CPU. The
  * shortest freeze that a case injects is 40 s.
  */
-const LEAST_FREEZE_MS = 5_000;
+const MIN_FREEZE_MS = 5_000;
 
 /** The recorded data from which a run's measurements are computed. */
-export type Observed = Pick<CaseRun, "from" | "to" | "events" | "stretches" | "connections">;
+export type RunObservations = Pick<CaseRun, "from" | "to" | "events" | "stretches" | "connections">;
 
-export function measuresOf(policy: Policy, run: Observed): PolicyMeasures {
-  const own = stretchesIn(policy, run);
-  const gaps = pausesOf(policy, run);
+export function measurePolicy(policy: Policy, run: RunObservations): PolicyMeasures {
+  const own = runningIntervals(policy, run);
+  const gaps = findWorkerGaps(policy, run);
   const last = gaps.at(-1);
-  const began = disturbedAt(run);
+  const began = firstDisruptionTime(run);
   // A run may end while a busy machine stalls the worker.
-  const endsDown = last && last.to >= run.to && lengthOf(last) > STALLED_FOR_MS;
+  const endsDown = last && last.to >= run.to && intervalLength(last) > MAX_STALL_MS;
   return {
-    overlapMs: round(sumOf(overlapsOf(own))),
-    overlapAtMostMs: round(sumOf(overlapsOf(atMost(policy, run)))),
-    connectionOverlapMs: round(sumOf(overlapsOf(heard(policy, run)))),
-    longestGapMs: round(longestLength(gaps)),
-    starts: startedIn(policy, run).length,
-    undisturbed: new Set(own.map(({ instance }) => instance)).size === 1 && longestLength(gaps) <= STALLED_FOR_MS,
-    downForMs: endsDown ? null : last && last.to > began ? round(last.to - began) : 0,
+    overlapMs: roundToTenth(totalLength(findOverlaps(own))),
+    overlapAtMostMs: roundToTenth(totalLength(findOverlaps(upperBoundIntervals(policy, run)))),
+    connectionOverlapMs: roundToTenth(totalLength(findOverlaps(activeConnectionIntervals(policy, run)))),
+    longestGapMs: roundToTenth(longestLength(gaps)),
+    starts: instancesStartedInRun(policy, run).length,
+    undisturbed: new Set(own.map(({ instance }) => instance)).size === 1 && longestLength(gaps) <= MAX_STALL_MS,
+    downForMs: endsDown ? null : last && last.to > began ? roundToTenth(last.to - began) : 0,
   };
 }
 
 /** Returns the intervals in which two workers certainly ran, for the timeline. */
-export function overlapsIn(policy: Policy, run: Observed): Overlap[] {
-  return overlapsOf(stretchesIn(policy, run));
+export function findWorkerOverlaps(policy: Policy, run: RunObservations): Overlap[] {
+  return findOverlaps(runningIntervals(policy, run));
 }
 
 /**
  * Returns the intervals of a run in which no worker ran. A run begins and ends between ticks, so a gap at either end
  * counts only if it is longer than `FROZEN_AFTER_MS`.
  */
-export function pausesOf(policy: Policy, run: Observed): Interval[] {
-  return gapsOf(stretchesIn(policy, run), run).filter(
-    (gap) => lengthOf(gap) > FROZEN_AFTER_MS || (gap.from > run.from && gap.to < run.to),
+export function findWorkerGaps(policy: Policy, run: RunObservations): Interval[] {
+  return findGaps(runningIntervals(policy, run), run).filter(
+    (gap) => intervalLength(gap) > FROZEN_AFTER_MS || (gap.from > run.from && gap.to < run.to),
   );
 }
 
 /** Returns the time of a run's first fault or operator action, or the run's start if it has neither. */
-export function disturbedAt({ events, from }: Pick<CaseRun, "events" | "from">): number {
+export function firstDisruptionTime({ events, from }: Pick<CaseRun, "events" | "from">): number {
   const faults = events.filter(({ kind }) => kind === "fault" || kind === "action").map(({ at }) => at);
   return faults.length > 0 ? Math.min(...faults) : from;
 }
@@ -75,16 +75,16 @@ export function disturbedAt({ events, from }: Pick<CaseRun, "events" | "from">):
  * first arrival and after the last does not count.
  * @param arrivals timestamps of events that should occur continuously, such as orders
  */
-export function silenceOf(arrivals: readonly number[], events: readonly DrillEvent[]): number {
+export function longestSilenceDuringFault(arrivals: readonly number[], events: readonly DrillEvent[]): number {
   const [broken, healed] = [
     events.find(({ kind }) => kind === "fault"),
     events.findLast(({ kind }) => kind === "heal"),
   ];
   if (!broken || !healed) return 0;
   const inOrder = arrivals.toSorted((a, b) => a - b);
-  return round(
+  return roundToTenth(
     longestLength(
-      within(
+      clipToWindow(
         inOrder.slice(1).map((to, before) => ({ from: inOrder[before], to })),
         { from: broken.at, to: healed.at },
       ),
@@ -92,8 +92,8 @@ export function silenceOf(arrivals: readonly number[], events: readonly DrillEve
   );
 }
 
-function stretchesIn(policy: Policy, { stretches, ...window }: Observed): Stretch[] {
-  return within(
+function runningIntervals(policy: Policy, { stretches, ...window }: RunObservations): RunningInterval[] {
+  return clipToWindow(
     stretches.filter((stretch) => stretch.policy === policy),
     window,
   );
@@ -103,29 +103,29 @@ function stretchesIn(policy: Policy, { stretches, ...window }: Observed): Stretc
  * Returns an upper bound on the intervals in which workers ran: a worker may have run for one tick after its last, and
  * through any pause too short to be an injected freeze.
  */
-function atMost(policy: Policy, { stretches, ...window }: Observed): Held[] {
+function upperBoundIntervals(policy: Policy, { stretches, ...window }: RunObservations): InstanceInterval[] {
   const own = stretches.filter((stretch) => stretch.policy === policy).sort((a, b) => a.from - b.from);
   const running = own.map(({ instance, from, to }) => {
     const next = own.find((later) => later.instance === instance && later.from > to);
-    return { instance, from, to: next && next.from - to < LEAST_FREEZE_MS ? next.from : to + TICK_MS };
+    return { instance, from, to: next && next.from - to < MIN_FREEZE_MS ? next.from : to + TICK_MS };
   });
-  return within(running, window);
+  return clipToWindow(running, window);
 }
 
 /**
  * Returns each exchange connection's interval up to the worker's last message. The socket's close time is not used,
  * because a partitioned worker's socket stays open.
  */
-function heard(policy: Policy, { connections, ...window }: Observed): Held[] {
-  const own = connections.filter((connection: Connection) => connection.policy === policy);
-  return within(
+function activeConnectionIntervals(policy: Policy, { connections, ...window }: RunObservations): InstanceInterval[] {
+  const own = connections.filter((connection: ExchangeConnection) => connection.policy === policy);
+  return clipToWindow(
     own.map(({ instance, from, heardAt }) => ({ instance, from, to: heardAt })),
     window,
   );
 }
 
 /** Returns the worker instances whose first tick falls within the run. */
-function startedIn(policy: Policy, { stretches, from, to }: Observed): string[] {
+function instancesStartedInRun(policy: Policy, { stretches, from, to }: RunObservations): string[] {
   const first = new Map<string, number>();
   for (const stretch of stretches)
     if (stretch.policy === policy)
@@ -135,11 +135,11 @@ function startedIn(policy: Policy, { stretches, from, to }: Observed): string[] 
 }
 
 function longestLength(intervals: readonly Interval[]): number {
-  const found = longest(intervals);
-  return found ? lengthOf(found) : 0;
+  const found = longestInterval(intervals);
+  return found ? intervalLength(found) : 0;
 }
 
 /** Rounds to a tenth of a millisecond. More precision is meaningless on a busy machine. */
-function round(ms: number): number {
+function roundToTenth(ms: number): number {
   return Math.round(ms * 10) / 10;
 }

@@ -2,11 +2,11 @@
  * Tracks the time between runs, because cleaning up one case and setting up the next can also cause two workers to
  * overlap.
  */
-import { measuresOf } from "./analysis";
+import { measurePolicy } from "./analysis";
 import type { Interval } from "./analysis-intervals";
 import type { TickRecord } from "./tick-record";
 
-export class BetweenRuns {
+export class InterRunOverlapTracker {
   /**
    * Intervals between runs that are not evaluated yet. The one before an aborted run is evaluated with the next run.
    */
@@ -25,7 +25,7 @@ export class BetweenRuns {
   }
 
   /** Returns the earliest time whose ticks are still needed for evaluation. */
-  neededFrom(): number {
+  earliestPendingTime(): number {
     return Math.min(...this.windows.map(({ from }) => from));
   }
 
@@ -33,13 +33,13 @@ export class BetweenRuns {
    * Evaluates and clears the pending intervals.
    * @returns an upper bound on the milliseconds in which two leased workers ran
    */
-  judge(record: Pick<TickRecord, "stretches">): number {
+  measureOverlap(record: Pick<TickRecord, "stretches">): number {
     const windows = this.windows;
     this.windows = [];
     return windows.reduce(
       (sum, { from, to }) =>
         sum +
-        measuresOf("lease", { from, to, events: [], stretches: record.stretches(from, to), connections: [] })
+        measurePolicy("lease", { from, to, events: [], stretches: record.stretches(from, to), connections: [] })
           .overlapAtMostMs,
       0,
     );

@@ -22,13 +22,13 @@ export type LastingFault = (typeof LASTING_FAULTS)[number];
  * `consul`: all Consul servers.
  * `workers`: both workers' containers, including the lease wrapper.
  */
-export type Place = "worker-node" | "leader" | "consul" | "workers";
+export type FaultTarget = "worker-node" | "leader" | "consul" | "workers";
 
 /** Faults that need no healing, because the process that they stop is restarted by its supervisor. */
 export type MomentaryFault = "restart-consul-leader" | "kill-nomad-agent" | "kill-engine" | "kill-wrapper";
 
 /** An operator action, which is applied to both the leased and the plain worker job. */
-export type OperatorAct =
+export type OperatorAction =
   | "drain"
   | "redeploy"
   | "bad-redeploy"
@@ -42,25 +42,25 @@ export type OperatorAct =
   | "clock-jump";
 
 /** How long a fault lasts: a fixed time, or until another leased worker runs. */
-export type Lasts = Duration | "until replaced";
+export type FaultDuration = Duration | "until replaced";
 
-export type Step =
+export type CaseStep =
   | {
       readonly fault: LastingFault;
-      readonly at: Place;
-      readonly for: Lasts;
+      readonly at: FaultTarget;
+      readonly for: FaultDuration;
       /** Waits for a new worker process to start, even if that is after the heal. */ readonly replaces?: true;
     }
   | { readonly fault: MomentaryFault; readonly replaces?: true }
   | {
-      readonly act: OperatorAct;
+      readonly act: OperatorAction;
       readonly replaces?: true;
       /** How long the change stays. @default until another worker runs with `replaces`, otherwise 0 */ readonly for?: Duration;
     }
   | { readonly wait: Duration };
 
 /** Conditions that must hold before a case begins. */
-export interface Given {
+export interface CasePreconditions {
   /** The machine that must be Nomad's leader. @default any */
   readonly leader?: "worker-node" | "other" | "witness";
   /** Moves the worker off the data node first, where the fault would also take down Postgres. @default false */
@@ -69,7 +69,7 @@ export interface Given {
   readonly movableClock?: true;
 }
 
-export interface Expected {
+export interface CaseExpectations {
   /** Limit on the time in which two leased workers run at once. @default 0 */
   readonly overlap?: Duration;
   /** Longest time allowed without a worker. @default no limit, for a fault that keeps the worker down while it lasts */
@@ -93,9 +93,9 @@ export interface DrillCase {
   readonly id: string;
   readonly title: string;
   readonly group: "Nodes" | "Network" | "Processes" | "Operations" | "Consul" | "Clock";
-  readonly given?: Given;
-  readonly steps: readonly Step[];
-  readonly expect: Expected;
+  readonly given?: CasePreconditions;
+  readonly steps: readonly CaseStep[];
+  readonly expect: CaseExpectations;
   /** Marks a case that takes minutes, which --skip-long skips. */
   readonly long?: true;
   /** Includes the case in the end-to-end tests. */

@@ -1,6 +1,6 @@
 /** The table of cases for docs/reference/drill.md. */
 import { groupBy } from "../command/collections";
-import type { Expected } from "./case";
+import type { CaseExpectations } from "./case";
 import { CASES } from "./cases";
 
 export function casesTable(): string {
@@ -10,12 +10,12 @@ export function casesTable(): string {
     "|---|---|---|",
     ...cases.map(
       ({ id, title, expect, long, smoke }) =>
-        `| \`${id}\`${long ? " (long)" : ""}${smoke ? " (e2e)" : ""} | ${title} | ${expected(expect)} |`,
+        `| \`${id}\`${long ? " (long)" : ""}${smoke ? " (e2e)" : ""} | ${title} | ${formatExpectations(expect)} |`,
     ),
   ].join("\n");
 }
 
-function expected({ gap, overlap, undisturbed, mayRunOn, refused }: Expected): string {
+function formatExpectations({ gap, overlap, undisturbed, mayRunOn, refused }: CaseExpectations): string {
   const parts = [
     ...(refused ? ["rejected by Nomad"] : []),
     ...(undisturbed ? ["no interruption"] : []),

@@ -1,11 +1,11 @@
 /** All drill cases, with the expectations for the leased worker. The plain worker is measured only for comparison. */
 import { LONGEST_GAP, PROMISES } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
-import type { DrillCase, Expected } from "./case";
+import type { DrillCase, CaseExpectations } from "./case";
 import type { BoundId } from "./result";
 
 /** Returns the time limit that contracts/singleton.ts guarantees for a bound. */
-function promised(id: BoundId): Duration {
+function guaranteedLimit(id: BoundId): Duration {
   const promise = PROMISES.find((it) => it.id === id);
   if (!promise)
     throw new Error(
@@ -15,58 +15,62 @@ function promised(id: BoundId): Duration {
 }
 
 /** Expectation for a planned handover: the standby is already running, and waits only for the lease. */
-export const HAND_OVER: Expected = { gap: promised("hand-over"), bound: "hand-over" };
+export const EXPECT_HANDOVER: CaseExpectations = { gap: guaranteedLimit("hand-over"), bound: "hand-over" };
 /**
  * Expects the worker to keep running or be handed over. A Nomad client that connects to the frozen server blocks in the
  * TLS handshake until the machine resumes, because Nomad sets no deadline there (helper/tlsutil/config.go,
  * WrapTLSClient; helper/pool/pool.go). Its healthy node then counts as disconnected. Seen once in seven runs.
  */
-const HAND_OVER_AT_MOST: Expected = { gap: promised("hand-over"), bound: "hand-over", mayRunOn: true };
+const EXPECT_OPTIONAL_HANDOVER: CaseExpectations = {
+  gap: guaranteedLimit("hand-over"),
+  bound: "hand-over",
+  mayRunOn: true,
+};
 /** Expectation for an unannounced node loss: the lease must expire first, and then its lock-delay. */
-export const NODE_LOST: Expected = { gap: promised("node-lost"), bound: "node-lost" };
+export const EXPECT_NODE_LOSS_FAILOVER: CaseExpectations = { gap: guaranteedLimit("node-lost"), bound: "node-lost" };
 /** Expectation for a worker that dies on a healthy node: its lease must expire, as after a node loss. */
-const WORKER_DIED: Expected = { gap: LONGEST_GAP };
-const UNDISTURBED: Expected = { undisturbed: true };
+const EXPECT_RESTART_AFTER_EXPIRY: CaseExpectations = { gap: LONGEST_GAP };
+const EXPECT_NO_INTERRUPTION: CaseExpectations = { undisturbed: true };
 /** Expects only no overlap and eventual recovery. The worker may be down during the fault and for a while after. */
-const NEVER_TWO: Expected = {};
+const EXPECT_NO_OVERLAP: CaseExpectations = {};
 
 /**
  * Fault duration that makes a node lose the worker. It exceeds lease expiry (twice the TTL) plus lock-delay, 32 s, and
  * Nomad's detection of a lost node, 16 s.
  */
-const LONG_ENOUGH = Duration.seconds(40);
+const PAST_LEASE_EXPIRY = Duration.seconds(40);
 /** Fault duration required by the paused-node and Consul-outage cases. */
-const A_MINUTE = Duration.seconds(60);
+const ONE_MINUTE = Duration.seconds(60);
 /**
  * Duration of a brief partition: shorter than the heartbeat grace, and than the time after which the lease wrapper
  * stops the worker.
  */
-const SHORT_CUT = Duration.seconds(4);
+const BRIEF_PARTITION = Duration.seconds(4);
 /** Time without an order that proves a brief partition: its duration, minus the second that one order may take. */
-const CUT_SHOWS = Duration.seconds(3);
+const BRIEF_PARTITION_MIN_SILENCE = Duration.seconds(3);
 /**
  * Wait after a brief partition. Its effects show within 6 s of its end: Nomad detects a missed heartbeat after a 6 s
  * grace, and an unrenewed lease stops its worker 8 s after the partition began. The rest is margin for a busy machine.
  * If there is an effect, the case then waits until the lab is healthy.
  */
-const AFTER_SHORT_CUT = Duration.seconds(10);
+const WAIT_AFTER_BRIEF_PARTITION = Duration.seconds(10);
 /**
  * Wait after killing the Nomad agent. Nomad detects a lost client at most 16 s after its last heartbeat: twice the
  * minimum TTL, plus the grace.
  */
-const AFTER_AGENT = Duration.seconds(20);
+const WAIT_AFTER_AGENT_KILL = Duration.seconds(20);
 /** How long Consul's new leader keeps a session that is not renewed: twice its TTL. */
-const AFTER_CONSUL_LEADER = Duration.seconds(20);
+const WAIT_AFTER_CONSUL_ELECTION = Duration.seconds(20);
 /** How long a count of two stays registered: enough for the second plain worker to start and run for a while. */
-const TWO_FOR = Duration.seconds(15);
+const DOUBLE_COUNT_DURATION = Duration.seconds(15);
 
-const partition = (seconds: number, leader: boolean): DrillCase => ({
+const partitionCase = (seconds: number, leader: boolean): DrillCase => ({
   id: `partition-${seconds}${leader ? "-leader" : ""}`,
   title: `worker's node${leader ? " (Nomad leader)" : ""} partitioned for ${seconds} s`,
   group: "Network",
   given: { leader: leader ? "worker-node" : "other", awayFromData: true },
   steps: [{ fault: "partition", at: "worker-node", for: Duration.seconds(seconds) }],
-  expect: NODE_LOST,
+  expect: EXPECT_NODE_LOSS_FAILOVER,
   ...(seconds >= 90 ? { long: true } : {}),
   ...(seconds === 30 && !leader ? { smoke: true } : {}),
 });
@@ -78,7 +82,7 @@ export const CASES: readonly DrillCase[] = [
     group: "Nodes",
     given: { leader: "other", awayFromData: true },
     steps: [{ fault: "kill", at: "worker-node", for: "until replaced" }],
-    expect: NODE_LOST,
+    expect: EXPECT_NODE_LOSS_FAILOVER,
     smoke: true,
   },
   {
@@ -87,7 +91,7 @@ export const CASES: readonly DrillCase[] = [
     group: "Nodes",
     given: { leader: "worker-node", awayFromData: true },
     steps: [{ fault: "kill", at: "worker-node", for: "until replaced" }],
-    expect: NODE_LOST,
+    expect: EXPECT_NODE_LOSS_FAILOVER,
   },
   {
     id: "leader-silent",
@@ -95,68 +99,68 @@ export const CASES: readonly DrillCase[] = [
     group: "Nodes",
     given: { leader: "witness" },
     steps: [{ fault: "pause", at: "leader", for: Duration.seconds(45) }],
-    expect: HAND_OVER_AT_MOST,
+    expect: EXPECT_OPTIONAL_HANDOVER,
   },
   {
     id: "node-paused",
     title: "worker's node paused for 60 s",
     group: "Nodes",
     given: { leader: "other", awayFromData: true },
-    steps: [{ fault: "pause", at: "worker-node", for: A_MINUTE }],
-    expect: { ...NODE_LOST, overlap: promised("frozen") },
+    steps: [{ fault: "pause", at: "worker-node", for: ONE_MINUTE }],
+    expect: { ...EXPECT_NODE_LOSS_FAILOVER, overlap: guaranteedLimit("frozen") },
   },
 
   {
     id: "cut-short",
     title: "worker's node partitioned for 4 s, within the heartbeat grace",
     group: "Network",
-    steps: [{ fault: "partition", at: "worker-node", for: SHORT_CUT }, { wait: AFTER_SHORT_CUT }],
-    expect: { ...UNDISTURBED, silentFor: CUT_SHOWS },
+    steps: [{ fault: "partition", at: "worker-node", for: BRIEF_PARTITION }, { wait: WAIT_AFTER_BRIEF_PARTITION }],
+    expect: { ...EXPECT_NO_INTERRUPTION, silentFor: BRIEF_PARTITION_MIN_SILENCE },
     smoke: true,
   },
-  partition(30, false),
-  partition(30, true),
-  partition(90, false),
-  partition(90, true),
-  partition(300, false),
-  partition(300, true),
+  partitionCase(30, false),
+  partitionCase(30, true),
+  partitionCase(90, false),
+  partitionCase(90, true),
+  partitionCase(300, false),
+  partitionCase(300, true),
   {
     id: "consul-cut",
     title: "worker's node partitioned from Consul only",
     group: "Network",
-    steps: [{ fault: "cut-consul", at: "worker-node", for: LONG_ENOUGH }],
-    expect: NEVER_TWO,
+    steps: [{ fault: "cut-consul", at: "worker-node", for: PAST_LEASE_EXPIRY }],
+    expect: EXPECT_NO_OVERLAP,
   },
   {
     id: "nomad-cut",
     title: "worker's node partitioned from Nomad only",
     group: "Network",
     given: { leader: "other" },
-    steps: [{ fault: "cut-nomad", at: "worker-node", for: LONG_ENOUGH, replaces: true }],
-    expect: HAND_OVER,
+    steps: [{ fault: "cut-nomad", at: "worker-node", for: PAST_LEASE_EXPIRY, replaces: true }],
+    expect: EXPECT_HANDOVER,
   },
 
   {
     id: "agent-killed",
     title: "Nomad agent killed, back after 2 s",
     group: "Processes",
-    steps: [{ fault: "kill-nomad-agent" }, { wait: AFTER_AGENT }],
-    expect: UNDISTURBED,
+    steps: [{ fault: "kill-nomad-agent" }, { wait: WAIT_AFTER_AGENT_KILL }],
+    expect: EXPECT_NO_INTERRUPTION,
   },
   {
     id: "agent-dead",
     title: "Nomad agent down for 40 s, container still running",
     group: "Processes",
     given: { leader: "other" },
-    steps: [{ fault: "crash-nomad", at: "worker-node", for: LONG_ENOUGH, replaces: true }],
-    expect: HAND_OVER,
+    steps: [{ fault: "crash-nomad", at: "worker-node", for: PAST_LEASE_EXPIRY, replaces: true }],
+    expect: EXPECT_HANDOVER,
   },
   {
     id: "consul-agent-dead",
     title: "Consul agent on worker's node down for 40 s",
     group: "Processes",
-    steps: [{ fault: "crash-consul", at: "worker-node", for: LONG_ENOUGH }],
-    expect: UNDISTURBED,
+    steps: [{ fault: "crash-consul", at: "worker-node", for: PAST_LEASE_EXPIRY }],
+    expect: EXPECT_NO_INTERRUPTION,
   },
   {
     id: "engine-killed",
@@ -164,21 +168,21 @@ export const CASES: readonly DrillCase[] = [
     group: "Processes",
     given: { awayFromData: true },
     steps: [{ fault: "kill-engine", replaces: true }],
-    expect: WORKER_DIED,
+    expect: EXPECT_RESTART_AFTER_EXPIRY,
   },
   {
     id: "container-paused",
     title: "worker's container paused past its lease",
     group: "Processes",
     steps: [{ fault: "pause", at: "workers", for: Duration.seconds(40) }],
-    expect: NEVER_TWO,
+    expect: EXPECT_NO_OVERLAP,
   },
   {
     id: "wrapper-killed",
     title: "lease program killed",
     group: "Processes",
     steps: [{ fault: "kill-wrapper", replaces: true }],
-    expect: WORKER_DIED,
+    expect: EXPECT_RESTART_AFTER_EXPIRY,
     smoke: true,
   },
 
@@ -188,14 +192,14 @@ export const CASES: readonly DrillCase[] = [
     group: "Operations",
     given: { awayFromData: true },
     steps: [{ act: "drain", replaces: true }],
-    expect: HAND_OVER,
+    expect: EXPECT_HANDOVER,
   },
   {
     id: "redeploy",
     title: "a new version",
     group: "Operations",
     steps: [{ act: "redeploy", replaces: true }],
-    expect: HAND_OVER,
+    expect: EXPECT_HANDOVER,
     smoke: true,
   },
   {
@@ -203,71 +207,71 @@ export const CASES: readonly DrillCase[] = [
     title: "a new version that crashes and is reverted",
     group: "Operations",
     steps: [{ act: "bad-redeploy" }, { wait: Duration.seconds(10) }],
-    expect: NEVER_TWO,
+    expect: EXPECT_NO_OVERLAP,
   },
   {
     id: "job-restart",
     title: "job restart",
     group: "Operations",
     steps: [{ act: "restart-job", replaces: true }],
-    expect: HAND_OVER,
+    expect: EXPECT_HANDOVER,
   },
   {
     id: "alloc-stop",
     title: "alloc stop",
     group: "Operations",
     steps: [{ act: "stop-allocation", replaces: true }],
-    expect: HAND_OVER,
+    expect: EXPECT_HANDOVER,
   },
   {
     id: "stop-then-run",
     title: "job stop, then job run at once",
     group: "Operations",
     steps: [{ act: "stop-then-run", replaces: true }],
-    expect: HAND_OVER,
+    expect: EXPECT_HANDOVER,
   },
   {
     id: "scale-2",
     title: "job scale to 2",
     group: "Operations",
-    steps: [{ act: "scale-to-2", for: TWO_FOR }],
-    expect: { ...UNDISTURBED, refused: true },
+    steps: [{ act: "scale-to-2", for: DOUBLE_COUNT_DURATION }],
+    expect: { ...EXPECT_NO_INTERRUPTION, refused: true },
   },
   {
     id: "count-2",
     title: "count 2 registered",
     group: "Operations",
-    steps: [{ act: "register-count-2", for: TWO_FOR }],
-    expect: { ...UNDISTURBED, refused: true },
+    steps: [{ act: "register-count-2", for: DOUBLE_COUNT_DURATION }],
+    expect: { ...EXPECT_NO_INTERRUPTION, refused: true },
   },
   {
     id: "replaced",
     title: "Terraform resource tainted and replaced",
     group: "Operations",
     steps: [{ act: "replace", replaces: true }],
-    expect: HAND_OVER,
+    expect: EXPECT_HANDOVER,
   },
   {
     id: "two-deploys",
     title: "two deploys at once",
     group: "Operations",
     steps: [{ act: "deploy-twice", replaces: true }, { wait: Duration.seconds(10) }],
-    expect: HAND_OVER,
+    expect: EXPECT_HANDOVER,
   },
 
   {
     id: "consul-leader",
     title: "Consul leader restarted",
     group: "Consul",
-    steps: [{ fault: "restart-consul-leader" }, { wait: AFTER_CONSUL_LEADER }],
-    expect: UNDISTURBED,
+    steps: [{ fault: "restart-consul-leader" }, { wait: WAIT_AFTER_CONSUL_ELECTION }],
+    expect: EXPECT_NO_INTERRUPTION,
   },
   {
     id: "consul-down",
     title: "all Consul servers down for 60 s",
     group: "Consul",
-    steps: [{ fault: "stop", at: "consul", for: A_MINUTE }],
-    expect: NEVER_TWO,
+    steps: [{ fault: "stop", at: "consul", for: ONE_MINUTE }],
+    expect: EXPECT_NO_OVERLAP,
   },
 
   {
@@ -276,7 +280,7 @@ export const CASES: readonly DrillCase[] = [
     group: "Clock",
     given: { movableClock: true },
     steps: [{ act: "clock-jump" }],
-    expect: UNDISTURBED,
+    expect: EXPECT_NO_INTERRUPTION,
   },
 ];
 
@@ -284,7 +288,7 @@ export const CASES: readonly DrillCase[] = [
  * Returns the cases with the given ids.
  * @throws Error listing the unknown ids and all valid ones
  */
-export function casesNamed(ids: readonly string[]): DrillCase[] {
+export function findCasesById(ids: readonly string[]): DrillCase[] {
   const unknown = ids.filter((id) => !CASES.some((it) => it.id === id));
   if (unknown.length > 0)
     throw new Error(

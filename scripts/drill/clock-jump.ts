@@ -2,9 +2,9 @@
 import { JOBS } from "../../contracts/services";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
-import type { ActDependencies } from "./act";
+import type { OperatorActionDependencies } from "./action-dependencies";
 import { CLOCK_FILE } from "./job-variants";
-import type { Mark } from "./scene";
+import type { RecordEvent } from "./drill-lab";
 import { PLAIN_JOB } from "./tick-record";
 
 const HOUR_SECONDS = 3_600;
@@ -12,18 +12,21 @@ const HOUR_SECONDS = 3_600;
  * How long each clock offset stays. It exceeds every lease timing, so code that relies on the wall clock would have
  * dropped or acquired a lease by then.
  */
-const CLOCK_STAYS = Duration.seconds(12);
+const CLOCK_OFFSET_DURATION = Duration.seconds(12);
 /** Tolerance for the measured clock offset, because the host's own clock may be adjusted meanwhile. */
-const CLOCK_IS_RIGHT = Duration.minutes(1);
+const CLOCK_OFFSET_TOLERANCE = Duration.minutes(1);
 
-type At = Pick<ActDependencies, "jobs" | "engine" | "dataDir" | "wait" | "wallAhead">;
+type ClockJumpDependencies = Pick<
+  OperatorActionDependencies,
+  "jobs" | "engine" | "dataDir" | "wait" | "wallClockOffset"
+>;
 
 /**
  * Applies each clock offset in turn.
  * @throws Error when the worker's clock does not change, because the case would then test nothing
  */
-export async function jumpClock(at: At, mark: Mark): Promise<void> {
-  const before = at.wallAhead();
+export async function jumpClock(at: ClockJumpDependencies, mark: RecordEvent): Promise<void> {
+  const before = at.wallClockOffset();
   for (const [seconds, what] of [
     [HOUR_SECONDS, "an hour ahead"],
     [-HOUR_SECONDS, "an hour behind"],
@@ -31,9 +34,9 @@ export async function jumpClock(at: At, mark: Mark): Promise<void> {
   ] as const) {
     mark(seconds === 0 ? "heal" : "fault", `the wall clock of both workers' containers is ${what}`);
     await setClocks(at, seconds);
-    await at.wait(CLOCK_STAYS);
-    const moved = ((at.wallAhead() ?? Number.NaN) - (before ?? Number.NaN)) / 1_000;
-    if (!(Math.abs(moved - seconds) < CLOCK_IS_RIGHT.seconds))
+    await at.wait(CLOCK_OFFSET_DURATION);
+    const moved = ((at.wallClockOffset() ?? Number.NaN) - (before ?? Number.NaN)) / 1_000;
+    if (!(Math.abs(moved - seconds) < CLOCK_OFFSET_TOLERANCE.seconds))
       throw new ProblemError(
         "no-fault",
         { at: "clock", seconds },
@@ -46,7 +49,7 @@ export async function jumpClock(at: At, mark: Mark): Promise<void> {
  * Writes the clock offset file from the node. A process started inside the container would be unknown to the lease
  * wrapper.
  */
-async function setClocks({ jobs, engine, dataDir }: At, seconds: number): Promise<void> {
+async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, seconds: number): Promise<void> {
   const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(PLAIN_JOB))];
   await Promise.all(
     tasks.map(({ allocation, node }) =>

@@ -3,14 +3,14 @@
  * kernel, and otherwise estimated to within a few milliseconds.
  */
 
-const own = (): number => Number(process.hrtime.bigint()) / 1e6;
+const localMonotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 export class DrillClock {
   private offsetMs: number | undefined;
   private same = false;
 
   constructor(
-    private readonly hrtime: () => number = own,
+    private readonly hrtime: () => number = localMonotonicMs,
     private readonly wall: () => number = Date.now,
   ) {}
 
@@ -20,7 +20,7 @@ export class DrillClock {
   }
 
   /** Records whether the lab's machines share this process's kernel, and therefore its clock. */
-  sameKernel(same: boolean): void {
+  setSameKernel(same: boolean): void {
     this.same = same;
   }
 
@@ -33,7 +33,7 @@ export class DrillClock {
   }
 
   /** Converts epoch milliseconds to the lab's monotonic time. */
-  ofWall(ms: number): number {
+  fromWall(ms: number): number {
     return ms - (this.wall() - this.now());
   }
 

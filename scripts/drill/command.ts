@@ -8,24 +8,24 @@ import { parseList, parsePositiveInteger } from "../command/options";
 import { EXIT, declareExitCodes } from "../command/exit-codes";
 import type { Connection, ProbeHost } from "../systems/connection";
 import { requireLab } from "../systems/connect";
-import { registerAccess } from "./access/command";
-import { CASES, casesNamed } from "./cases";
-import { openLabScene } from "./lab-scene";
+import { registerAccessDrill } from "./access/command";
+import { CASES, findCasesById } from "./cases";
+import { openDrillLab } from "./local-lab";
 import { drillProgress } from "./progress";
-import { registerRecovery } from "./recovery/command";
-import type { openRecovery } from "./recovery/lab";
-import { DRILL_RECORD, recordJson } from "./report/json";
-import { passed } from "./result";
+import { registerRecoveryDrill } from "./recovery/command";
+import type { openRecoveryLab } from "./recovery/lab";
+import { DRILL_RECORD_PATH, recordJson } from "./report/json";
+import { hasRunPassed } from "./result";
 import { ResultFolder } from "./result-folder";
-import { drillSingleton, writeReport } from "./singleton";
+import { runSingletonDrill, writeReport } from "./singleton";
 
 export interface DrillDependencies extends CommandIo {
   /** Whether to show a live progress line. @default true if standard output is a terminal, outside CI */
   readonly terminal?: boolean;
-  /** Runs the singleton drill. @default drillSingleton, on the local lab */
-  readonly drill?: typeof drillSingleton;
-  /** Opens the lab for the recovery drill. @default openRecovery, on the local lab */
-  readonly recovery?: typeof openRecovery;
+  /** Runs the singleton drill. @default runSingletonDrill, on the local lab */
+  readonly drill?: typeof runSingletonDrill;
+  /** Opens the lab for the recovery drill. @default openRecoveryLab, on the local lab */
+  readonly recovery?: typeof openRecoveryLab;
   /** Machines of the tailnet from which access is tested. @default the environment's own machines */
   readonly probeHosts?: (connection: Connection) => readonly ProbeHost[];
 }
@@ -39,7 +39,7 @@ interface SingletonFlags {
 }
 
 export function drillCommand(io: DrillDependencies = {}): Command {
-  const { variables = process.env, drill = drillSingleton } = io;
+  const { variables = process.env, drill = runSingletonDrill } = io;
   const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
   const command = new Command("drill").description("inject faults and measure their effects");
   const run = createActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
@@ -67,7 +67,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
     )
     .action(
       run(async ({ env, write, signal }, flags: SingletonFlags) => {
-        const asked = flags.cases ? casesNamed(flags.cases) : CASES;
+        const asked = flags.cases ? findCasesById(flags.cases) : CASES;
         const cases = flags.skipLong ? asked.filter(({ long }) => !long) : asked;
         if (flags.again && !flags.continue)
           throw new Error("--again repeats runs of the newest drill, so it needs --continue");
@@ -84,13 +84,13 @@ export function drillCommand(io: DrillDependencies = {}): Command {
             cases,
             leftOut: asked.filter((it) => !cases.includes(it)),
             repetitions: flags.repeat,
-            goOn: flags.continue ? (flags.cases ? "these" : "its") : undefined,
-            again: casesNamed(flags.again ?? []),
+            resume: flags.continue ? (flags.cases ? "these" : "its") : undefined,
+            again: findCasesById(flags.again ?? []),
             progress,
             signal,
           });
           progress.close();
-          const good = report.runs.filter(passed).length;
+          const good = report.runs.filter(hasRunPassed).length;
           write(
             `\n${good} of ${report.runs.length} runs are as expected${report.notRun.length > 0 ? `, ${report.notRun.length} were not run` : ""}${report.brokeOff?.length ? `, ${report.brokeOff.length} aborted earlier` : ""}: ${folder}/report.html`,
           );
@@ -102,21 +102,21 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       }),
     );
 
-  registerAccess(command, run, io.probeHosts);
-  registerRecovery(command, run, io.recovery);
+  registerAccessDrill(command, run, io.probeHosts);
+  registerRecoveryDrill(command, run, io.recovery);
 
   declareExitCodes(command.command("report"), { onError: EXIT.failed })
     .description("regenerate a drill's report.html and report.json")
     .argument("[folder]", "the drill's results folder", undefined)
-    .option("--record", `also write ${DRILL_RECORD}, from which the docs are generated`, false)
+    .option("--record", `also write ${DRILL_RECORD_PATH}, from which the docs are generated`, false)
     .action(
       run(({ write }, path: string | undefined, { record }: { record: boolean }) => {
         const folder = path === undefined ? ResultFolder.newest() : new ResultFolder(path);
         const report = folder.read();
         write(writeReport(folder.path, report));
         if (!record) return;
-        writeFileSync(DRILL_RECORD, recordJson(report));
-        write(`${DRILL_RECORD}; now: npm run docs`);
+        writeFileSync(DRILL_RECORD_PATH, recordJson(report));
+        write(`${DRILL_RECORD_PATH}; now: npm run docs`);
       }),
     );
 
@@ -125,7 +125,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
     .action(
       run(async ({ env, write }) => {
         const signal = new AbortController().signal;
-        const { close } = await openLabScene(env, requireLab(env), { signal, say: write, bare: true });
+        const { close } = await openDrillLab(env, requireLab(env), { signal, say: write, bare: true });
         await close();
         write("cleaned up; check the lab with: npm run gvfx -- lab status");
       }),

@@ -2,15 +2,15 @@
 import { z } from "zod";
 import { FEEDS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
-import { duplicateRows, duplicateRuns, type IngestionRun } from "../../lab/doubles/backend/count";
+import { findDuplicateRows, findDuplicateRuns, type IngestionRun } from "../../lab/doubles/backend/ingestion-faults";
 import { requireJson } from "../systems/http";
-import type { Duplicates } from "./result";
+import type { DuplicateCounts } from "./result";
 import { callFunction } from "../systems/convex/functions";
 
 /** `source_id` of ingestion runs that the API's test double starts. They are not attributed to a worker. */
 const BACKFILL_SOURCE = "manual";
 
-const runSchema = z.object({
+const ingestionRunSchema = z.object({
   id: z.string().optional(),
   source_type: z.string(),
   source_id: z.string().nullish(),
@@ -28,18 +28,18 @@ const runSchema = z.object({
  * Columns that identify an order book row. One worker may write the same book from both REST and the stream, so only a
  * duplicate from the same source indicates two workers.
  */
-const BOOK_KEY = ["pair", "captured_at", "source"] as const;
-const bookSchema = z.object({ pair: z.string(), captured_at: z.string(), source: z.string() });
-const answerSchema = <T extends z.ZodType>(row: T) =>
+const ORDER_BOOK_KEY = ["pair", "captured_at", "source"] as const;
+const orderBookSchema = z.object({ pair: z.string(), captured_at: z.string(), source: z.string() });
+const queryResponseSchema = <T extends z.ZodType>(row: T) =>
   z.object({ status: z.literal("success"), value: z.object({ data: z.array(row) }) });
 
 /** Query timeout. It allows for a full scan of a table that a long drill has filled. */
-const ANSWER_TIMEOUT = Duration.seconds(60);
+const QUERY_TIMEOUT = Duration.seconds(60);
 /**
  * Upper bound on the test double's ingestion runs. The query looks back this far to include one that began before the
  * case.
  */
-const RUN_LASTS = Duration.seconds(15);
+const MAX_INGESTION_RUN_DURATION = Duration.seconds(15);
 
 export interface CountWindow {
   /** Start of the window, in epoch milliseconds like `to`. */
@@ -52,7 +52,7 @@ export interface CountWindow {
   readonly instances: ReadonlySet<string>;
 }
 
-export interface Counted extends Pick<Duplicates, "runs" | "rows"> {
+export interface DatabaseDuplicates extends Pick<DuplicateCounts, "runs" | "rows"> {
   /** The worker instance that wrote each ingestion run. */
   readonly runWriters: readonly string[];
 }
@@ -60,26 +60,26 @@ export interface Counted extends Pick<Duplicates, "runs" | "rows"> {
 export class DatabaseRecord {
   constructor(private readonly convex: string) {}
 
-  async count({ from, to, instances }: CountWindow): Promise<Counted> {
+  async count({ from, to, instances }: CountWindow): Promise<DatabaseDuplicates> {
     const iso = (ms: number): string => new Date(ms).toISOString();
     const [runs, books] = await Promise.all([
-      this.query("ingestion_runs", runSchema, [
+      this.query("ingestion_runs", ingestionRunSchema, [
         { field: "source_type", op: "eq", value: "bingx" },
-        { field: "started_at", op: "gte", value: iso(from - RUN_LASTS.milliseconds) },
+        { field: "started_at", op: "gte", value: iso(from - MAX_INGESTION_RUN_DURATION.milliseconds) },
       ]),
       this.query(
         FEEDS.orderbook,
-        bookSchema,
+        orderBookSchema,
         [
           { field: "captured_at", op: "gte", value: iso(from) },
           { field: "captured_at", op: "lte", value: iso(to) },
         ],
-        BOOK_KEY,
+        ORDER_BOOK_KEY,
       ),
     ]);
     return {
-      runs: countRuns(runs, instances),
-      rows: duplicateRows(books, BOOK_KEY).length,
+      runs: countDuplicateRuns(runs, instances),
+      rows: findDuplicateRows(books, ORDER_BOOK_KEY).length,
       runWriters: runs.flatMap(({ source_id, instance }) =>
         source_id !== BACKFILL_SOURCE && instance ? [instance] : [],
       ),
@@ -94,13 +94,13 @@ export class DatabaseRecord {
   ): Promise<z.output<T>[]> {
     const what = `the database's table ${table}`;
     const args = { table, filters, select };
-    const answer = await callFunction(this.convex, "query", "data:query", args, { responseTimeout: ANSWER_TIMEOUT });
-    return answerSchema(row).parse(requireJson(answer, what)).value.data;
+    const answer = await callFunction(this.convex, "query", "data:query", args, { responseTimeout: QUERY_TIMEOUT });
+    return queryResponseSchema(row).parse(requireJson(answer, what)).value.data;
   }
 }
 
-export function countRuns(runs: readonly IngestionRun[], instances: ReadonlySet<string>): number {
-  return duplicateRuns(
+export function countDuplicateRuns(runs: readonly IngestionRun[], instances: ReadonlySet<string>): number {
+  return findDuplicateRuns(
     runs.filter(({ source_id, instance }) => source_id !== BACKFILL_SOURCE && instances.has(instance ?? "")),
   ).length;
 }

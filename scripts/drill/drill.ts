@@ -2,15 +2,22 @@
 import { formatElapsed } from "../command/format";
 import type { DrillCase } from "./case";
 import type { Progress } from "./progress";
-import { passed, type BrokenOff, type CaseRun, type DrillReport, type NotRun, type PolicyMeasures } from "./result";
+import {
+  hasRunPassed,
+  type AbortedRun,
+  type CaseRun,
+  type DrillReport,
+  type SkippedRun,
+  type PolicyMeasures,
+} from "./result";
 import { runCase } from "./run-case";
-import type { Scene } from "./scene";
+import type { DrillLab } from "./drill-lab";
 import { Interrupted } from "../command/errors";
 
 export interface DrillOptions {
   readonly cases: readonly DrillCase[];
   readonly repetitions: number;
-  readonly scene: Scene;
+  readonly scene: DrillLab;
   readonly progress: Progress;
   /** Saves the report. Called after each run. */
   readonly keep: (report: DrillReport) => void;
@@ -28,9 +35,9 @@ export async function runDrill(
 ): Promise<DrillReport> {
   let report: DrillReport = {
     ...begun,
-    brokeOff: [...(begun.brokeOff ?? []), ...begun.runs.flatMap(brokenOff)],
+    brokeOff: [...(begun.brokeOff ?? []), ...begun.runs.flatMap(toAbortedRun)],
     runs: begun.runs.filter(({ error }) => error === null),
-    notRun: begun.notRun.filter(({ why }) => !why.includes(INTERRUPTED)),
+    notRun: begun.notRun.filter(({ why }) => !why.includes(INTERRUPTED_REASON)),
   };
   // Run every case once before repeating any, so that an interrupted drill covers as many cases as possible.
   const all = Array.from({ length: repetitions }, (_, i) =>
@@ -54,10 +61,10 @@ export async function runDrill(
       });
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
-      report = { ...report, notRun: [...report.notRun, ...interrupted(left.slice(index))] };
+      report = { ...report, notRun: [...report.notRun, ...toNotRunEntries(left.slice(index))] };
       break;
     }
-    progress.end(outcome(run), passed(run));
+    progress.end(formatRunOutcome(run), hasRunPassed(run));
     report = { ...report, runs: [...report.runs, run] };
     keep(report);
   }
@@ -65,30 +72,32 @@ export async function runDrill(
   return report;
 }
 
-function brokenOff({ caseId, title, repetition, startedAt, error }: CaseRun): BrokenOff[] {
+function toAbortedRun({ caseId, title, repetition, startedAt, error }: CaseRun): AbortedRun[] {
   return error === null ? [] : [{ caseId, title, repetition, startedAt, error }];
 }
 
-const INTERRUPTED = "the drill was interrupted";
+const INTERRUPTED_REASON = "the drill was interrupted";
 
-function interrupted(left: readonly { readonly drillCase: DrillCase; readonly repetition: number }[]): NotRun[] {
+function toNotRunEntries(
+  left: readonly { readonly drillCase: DrillCase; readonly repetition: number }[],
+): SkippedRun[] {
   return left.map(({ drillCase: { id, title }, repetition }) => ({
     caseId: id,
     title,
-    why: `repetition ${repetition}: ${INTERRUPTED}; resume with: npm run gvfx -- drill singleton --continue`,
+    why: `repetition ${repetition}: ${INTERRUPTED_REASON}; resume with: npm run gvfx -- drill singleton --continue`,
   }));
 }
 
 /** Formats a run's outcome as one line. */
-export function outcome(run: CaseRun): string {
+export function formatRunOutcome(run: CaseRun): string {
   if (run.error !== null) return `inconclusive: ${run.error}`;
   const failed = run.expectations.filter(({ held }) => !held);
-  const measured = `with the lease: ${short(run.measures.lease)}; the plain policy: ${short(run.measures.plain)}`;
+  const measured = `with the lease: ${formatMeasures(run.measures.lease)}; the plain policy: ${formatMeasures(run.measures.plain)}`;
   return failed.length === 0
     ? measured
     : `${measured}; expected ${failed.map(({ what, found }) => `"${what}", found ${found}`).join("; ")}`;
 }
 
-function short({ overlapMs, longestGapMs }: PolicyMeasures): string {
+function formatMeasures({ overlapMs, longestGapMs }: PolicyMeasures): string {
   return `two workers at once for ${formatElapsed(overlapMs)}, no worker for ${formatElapsed(longestGapMs)}`;
 }

@@ -2,8 +2,8 @@
 import { z } from "zod";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { json, request, UnexpectedResponse } from "../systems/http";
-import type { Connection, Duplicates, Stretch } from "./result";
+import { parseJsonBody, request, UnexpectedResponse } from "../systems/http";
+import type { ExchangeConnection, DuplicateCounts, RunningInterval } from "./result";
 import { PLAIN_JOB, policyOfJob } from "./tick-record";
 
 const connectionsSchema = z.object({
@@ -22,53 +22,53 @@ const ordersSchema = z.object({
   duplicates: z.array(z.object({ clientOrderId: z.string(), count: z.number() })),
 });
 const echoSchema = z.object({ duplicates: z.array(z.object({ id: z.string(), count: z.number() })) });
-export type OrdersSeen = z.output<typeof ordersSchema>;
+export type RecordedOrders = z.output<typeof ordersSchema>;
 
 /** Request timeout. A response may list several thousand orders. */
-const ANSWER_TIMEOUT = Duration.seconds(15);
+const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 export class ExchangeRecord {
   constructor(private readonly address: string) {}
 
-  async connections(since: number): Promise<Connection[]> {
-    return connectionsOf(connectionsSchema.parse(await this.ask(`/lab/connections?since=${since}`)).record);
+  async connections(since: number): Promise<ExchangeConnection[]> {
+    return workerConnections(connectionsSchema.parse(await this.getJson(`/lab/connections?since=${since}`)).record);
   }
 
-  async orders(since: number): Promise<OrdersSeen> {
-    return ordersSchema.parse(await this.ask(`/lab/orders?since=${since}`));
+  async orders(since: number): Promise<RecordedOrders> {
+    return ordersSchema.parse(await this.getJson(`/lab/orders?since=${since}`));
   }
 
   /** Counts the requests of a load generator that reached the API more than once. */
   async repeatedRequests(load: string): Promise<number> {
-    return echoSchema.parse(await this.ask(`/lab/echo?prefix=${load}-`)).duplicates.length;
+    return echoSchema.parse(await this.getJson(`/lab/echo?prefix=${load}-`)).duplicates.length;
   }
 
-  private async ask(path: string): Promise<unknown> {
-    const answer = await request(this.address + path, { responseTimeout: ANSWER_TIMEOUT });
+  private async getJson(path: string): Promise<unknown> {
+    const answer = await request(this.address + path, { responseTimeout: RESPONSE_TIMEOUT });
     const what = `the exchange's double (${path.replace(/\?.*/, "")})`;
     if (answer.status !== 200) throw new UnexpectedResponse(answer.status, what);
-    return json(answer, what);
+    return parseJsonBody(answer, what);
   }
 }
 
 /** Returns the recorded connections that belong to the drill's two worker jobs. */
-export function connectionsOf(record: z.output<typeof connectionsSchema>["record"]): Connection[] {
-  return record.flatMap(({ instance, job, openedAt, heardAt, closedAt }): Connection[] => {
+export function workerConnections(record: z.output<typeof connectionsSchema>["record"]): ExchangeConnection[] {
+  return record.flatMap(({ instance, job, openedAt, heardAt, closedAt }): ExchangeConnection[] => {
     const policy = policyOfJob(job);
     return policy && instance ? [{ policy, instance, from: openedAt, heardAt, closedAt }] : [];
   });
 }
 
-const ofLease = (id: string | null): boolean => new RegExp(`^worker-${JOBS.worker}-\\d+$`).test(id ?? "");
-const ofPlain = (id: string | null): boolean => id?.startsWith(`worker-${PLAIN_JOB}-`) ?? false;
+const isLeasedWorkerOrder = (id: string | null): boolean => new RegExp(`^worker-${JOBS.worker}-\\d+$`).test(id ?? "");
+const isPlainWorkerOrder = (id: string | null): boolean => id?.startsWith(`worker-${PLAIN_JOB}-`) ?? false;
 
 /** Returns the arrival times of leased workers' orders within a window. A connected worker sends one per second. */
-export function workerOrders(
-  { orders }: Pick<OrdersSeen, "orders">,
+export function leasedWorkerOrderTimes(
+  { orders }: Pick<RecordedOrders, "orders">,
   window: { readonly from: number; readonly to: number },
 ): number[] {
   return orders
-    .filter(({ clientOrderId, at }) => ofLease(clientOrderId) && at >= window.from && at <= window.to)
+    .filter(({ clientOrderId, at }) => isLeasedWorkerOrder(clientOrderId) && at >= window.from && at <= window.to)
     .map(({ at }) => at);
 }
 
@@ -77,11 +77,11 @@ export function workerOrders(
  * @param repeatedRequests number of requests that the API received more than once
  */
 export function countOrders(
-  { orders, duplicates }: OrdersSeen,
-  stretches: readonly Stretch[],
+  { orders, duplicates }: RecordedOrders,
+  stretches: readonly RunningInterval[],
   window: { readonly from: number; readonly to: number },
   repeatedRequests: number,
-): Pick<Duplicates, "orders" | "ordersSent" | "ordersInOverlap" | "plainOrders"> {
+): Pick<DuplicateCounts, "orders" | "ordersSent" | "ordersInOverlap" | "plainOrders"> {
   const within = orders.filter(({ at }) => at >= window.from && at <= window.to);
   const ids = new Set(within.map(({ clientOrderId }) => clientOrderId));
   const twice = duplicates.filter(({ clientOrderId }) => ids.has(clientOrderId));
@@ -92,13 +92,15 @@ export function countOrders(
   const late = within.filter(({ clientOrderId, agent, at }) => {
     const own = began.get(agent ?? "");
     return (
-      ofLease(clientOrderId) && own !== undefined && [...began.values()].some((other) => other > own && at >= other)
+      isLeasedWorkerOrder(clientOrderId) &&
+      own !== undefined &&
+      [...began.values()].some((other) => other > own && at >= other)
     );
   });
   return {
-    orders: twice.filter(({ clientOrderId }) => !ofPlain(clientOrderId)).length + repeatedRequests,
-    ordersSent: within.filter(({ clientOrderId }) => !ofPlain(clientOrderId)).length,
+    orders: twice.filter(({ clientOrderId }) => !isPlainWorkerOrder(clientOrderId)).length + repeatedRequests,
+    ordersSent: within.filter(({ clientOrderId }) => !isPlainWorkerOrder(clientOrderId)).length,
     ordersInOverlap: late.length,
-    plainOrders: twice.filter(({ clientOrderId }) => ofPlain(clientOrderId)).length,
+    plainOrders: twice.filter(({ clientOrderId }) => isPlainWorkerOrder(clientOrderId)).length,
   };
 }

@@ -1,8 +1,8 @@
 /** Evaluates a run of a case against the expectations for the leased worker. */
-import type { Expected } from "./case";
+import type { CaseExpectations } from "./case";
 import type { CaseRun, Expectation } from "./result";
 
-export type Judged = Pick<CaseRun, "measures" | "duplicates" | "recoveredMs"> & {
+export type RunMeasurements = Pick<CaseRun, "measures" | "duplicates" | "recoveredMs"> & {
   /** Nomad's error message if it rejected the operator's request; otherwise undefined. */
   readonly refused: string | undefined;
   /** Upper bound on the overlap of leased workers since the previous run. */
@@ -13,9 +13,17 @@ export type Judged = Pick<CaseRun, "measures" | "duplicates" | "recoveredMs"> & 
   readonly silentForMs: number;
 };
 
-export function judge(
-  expected: Expected,
-  { measures: { lease }, duplicates, recoveredMs, refused, overlapBeforeMs, lastWorkerRuns, silentForMs }: Judged,
+export function evaluateExpectations(
+  expected: CaseExpectations,
+  {
+    measures: { lease },
+    duplicates,
+    recoveredMs,
+    refused,
+    overlapBeforeMs,
+    lastWorkerRuns,
+    silentForMs,
+  }: RunMeasurements,
 ): Expectation[] {
   const allowed = expected.overlap?.milliseconds ?? 0;
   const { gap, bound } = expected;
@@ -30,20 +38,20 @@ export function judge(
       id: "two",
       what: allowed === 0 ? "no worker overlap" : `worker overlap below ${allowed} ms`,
       held: allowed === 0 ? lease.overlapAtMostMs === 0 : lease.overlapAtMostMs < allowed,
-      found: `${ms(lease.overlapMs)} observed, at most ${ms(lease.overlapAtMostMs)}`,
+      found: `${formatMs(lease.overlapMs)} observed, at most ${formatMs(lease.overlapAtMostMs)}`,
       ...frozen,
     },
     {
       id: "two-at-exchange",
       what: allowed === 0 ? "no overlap at the exchange" : `overlap at the exchange below ${allowed} ms`,
       held: allowed === 0 ? lease.connectionOverlapMs === 0 : lease.connectionOverlapMs < allowed,
-      found: ms(lease.connectionOverlapMs),
+      found: formatMs(lease.connectionOverlapMs),
     },
     {
       id: "two-between",
       what: "no overlap between cases",
       held: overlapBeforeMs === 0,
-      found: `${ms(overlapBeforeMs)} since the previous case`,
+      found: `${formatMs(overlapBeforeMs)} since the previous case`,
     },
     {
       id: "order-twice",
@@ -81,7 +89,7 @@ export function judge(
             id: "gap",
             what: `gap of at most ${gap}`,
             held: lease.longestGapMs <= gap.milliseconds,
-            found: ms(lease.longestGapMs),
+            found: formatMs(lease.longestGapMs),
             ...at(lease.longestGapMs, gap.milliseconds),
           },
         ]
@@ -103,7 +111,7 @@ export function judge(
             id: "cut-off",
             what: `the partition took effect: no order from the worker for at least ${expected.silentFor}`,
             held: silentForMs >= expected.silentFor.milliseconds,
-            found: ms(silentForMs),
+            found: formatMs(silentForMs),
           },
         ]
       : []),
@@ -113,7 +121,9 @@ export function judge(
             id: "undisturbed",
             what: "the worker is not interrupted",
             held: lease.undisturbed,
-            found: lease.undisturbed ? "undisturbed" : `${lease.starts} started, gap of ${ms(lease.longestGapMs)}`,
+            found: lease.undisturbed
+              ? "undisturbed"
+              : `${lease.starts} started, gap of ${formatMs(lease.longestGapMs)}`,
           },
         ]
       : []),
@@ -134,11 +144,11 @@ export function judge(
       found:
         recoveredMs === null
           ? "not in time"
-          : `after ${ms(recoveredMs)}${lease.downForMs === null ? ", but no worker ran at the end" : ""}`,
+          : `after ${formatMs(recoveredMs)}${lease.downForMs === null ? ", but no worker ran at the end" : ""}`,
     },
   ];
 }
 
-function ms(value: number): string {
+function formatMs(value: number): string {
   return value >= 10_000 ? `${(value / 1_000).toFixed(1)} s` : `${Math.round(value)} ms`;
 }

@@ -14,21 +14,21 @@ const VERSION_META = "drill";
 
 /** libfaketime file that sets the wall clock of every process in the container. The monotonic clock is unaffected. */
 export const CLOCK_FILE = "/alloc/data/wall-clock";
-const MOVABLE_CLOCK = {
+const MOVABLE_CLOCK_ENV = {
   LD_PRELOAD: "/usr/local/lib/libfaketime.so.1",
   DONT_FAKE_MONOTONIC: "1",
   FAKETIME_NO_CACHE: "1",
   FAKETIME_TIMESTAMP_FILE: CLOCK_FILE,
 } as const;
-const CRASH = { LAB_FAULT: "crash" } as const;
-const OWN_KEYS: ReadonlySet<string> = new Set([...Object.keys(MOVABLE_CLOCK), ...Object.keys(CRASH)]);
+const CRASH_ENV = { LAB_FAULT: "crash" } as const;
+const DRILL_ENV_KEYS: ReadonlySet<string> = new Set([...Object.keys(MOVABLE_CLOCK_ENV), ...Object.keys(CRASH_ENV)]);
 
 export const withVersion = (job: RegisteredJob, version: string): RegisteredJob => ({
   ...job,
   Meta: { ...job.Meta, [VERSION_META]: version },
 });
-export const withMovableClock = (job: RegisteredJob): RegisteredJob => withEnv(job, MOVABLE_CLOCK);
-export const withCrash = (job: RegisteredJob): RegisteredJob => withEnv(job, CRASH);
+export const withMovableClock = (job: RegisteredJob): RegisteredJob => withEnv(job, MOVABLE_CLOCK_ENV);
+export const withCrash = (job: RegisteredJob): RegisteredJob => withEnv(job, CRASH_ENV);
 export const withCount = (job: RegisteredJob, count: number): RegisteredJob => ({
   ...job,
   TaskGroups: job.TaskGroups.map((group) => ({ ...group, Count: count })),
@@ -39,25 +39,27 @@ export const hasMovableClock = (job: RegisteredJob): boolean =>
 /**
  * Returns the job without the meta key and environment variables that any drill added, including one that was killed.
  */
-export function original(job: RegisteredJob): RegisteredJob {
+export function withoutDrillChanges(job: RegisteredJob): RegisteredJob {
   const { [VERSION_META]: _version, ...meta } = job.Meta ?? {};
   return withTasks({ ...job, Meta: Object.keys(meta).length > 0 ? meta : null }, (task) => ({
     ...task,
-    Env: Object.fromEntries(Object.entries(task.Env ?? {}).filter(([key]) => !OWN_KEYS.has(key))),
+    Env: Object.fromEntries(Object.entries(task.Env ?? {}).filter(([key]) => !DRILL_ENV_KEYS.has(key))),
   }));
 }
 
 /** Returns whether a drill stopped the job or left its own environment variables in it. */
-export function isTampered(job: RegisteredJob): boolean {
+export function isStoppedOrHasDrillEnv(job: RegisteredJob): boolean {
   return (
     job.Stop === true ||
-    job.TaskGroups.some(({ Tasks }) => Tasks.some(({ Env }) => Object.keys(Env ?? {}).some((key) => OWN_KEYS.has(key))))
+    job.TaskGroups.some(({ Tasks }) =>
+      Tasks.some(({ Env }) => Object.keys(Env ?? {}).some((key) => DRILL_ENV_KEYS.has(key))),
+    )
   );
 }
 
 /** Returns whether a drill changed the job in any way, including only its version meta. */
-export function isChanged(job: RegisteredJob): boolean {
-  return job.Meta?.[VERSION_META] !== undefined || isTampered(job);
+export function hasDrillChanges(job: RegisteredJob): boolean {
+  return job.Meta?.[VERSION_META] !== undefined || isStoppedOrHasDrillEnv(job);
 }
 
 function withEnv(job: RegisteredJob, env: Readonly<Record<string, string>>): RegisteredJob {
@@ -75,7 +77,7 @@ function withTasks(job: RegisteredJob, change: (task: RegisteredTask) => Registe
  * @param leased the platform's worker job as registered
  * @param node the preferred node: the leased worker's, so that one fault hits both
  */
-export function plainJob(leased: RegisteredJob, env: Environment, node: string): RegisteredJob {
+export function plainWorkerJob(leased: RegisteredJob, env: Environment, node: string): RegisteredJob {
   const [group] = leased.TaskGroups;
   const task = group.Tasks.find(({ Name }) => Name === JOBS.worker.replace(/^gvfx-/, "")) ?? group.Tasks[0];
   const { image, dns_servers } = task.Config;

@@ -6,16 +6,16 @@ import { setTimeout as pause } from "node:timers/promises";
 import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import type { Breaker } from "../lab/break/breaker";
-import { CONSUL } from "../lab/break/targets";
+import type { FaultInjector } from "../lab/break/fault-injector";
+import { CONSUL_SERVERS_TARGET } from "../lab/break/targets";
 import type { Engine } from "../systems/docker";
 import type { Machine } from "../systems/lab/machines";
-import type { LastingFault, MomentaryFault, Place } from "./case";
-import type { Mark, Performed } from "./scene";
+import type { LastingFault, MomentaryFault, FaultTarget } from "./case";
+import type { RecordEvent, StepResult } from "./drill-lab";
 import { PLAIN_JOB } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
-export interface Surroundings {
+export interface FaultTargetLocator {
   /** Returns the node on which the leased worker runs. */
   readonly workerNode: () => Machine;
   /** Returns the name of the machine that is Nomad's leader. */
@@ -23,28 +23,32 @@ export interface Surroundings {
   readonly consulLeader: () => Promise<Machine>;
 }
 
-type Lasting = Required<Pick<Performed, "heal">> & Pick<Performed, "confirm">;
+type ActiveFault = Required<Pick<StepResult, "heal">> & Pick<StepResult, "confirm">;
 
 /**
  * Time allowed for systemd to notice a killed process. The process exits in milliseconds, but systemd may wait for CPU.
  */
-const GONE_WITHIN = Duration.seconds(5);
+const PROCESS_EXIT_TIMEOUT = Duration.seconds(5);
 
 export class LabFaults {
   constructor(
-    private readonly breaker: Breaker,
+    private readonly breaker: FaultInjector,
     private readonly engine: Engine,
     private readonly jobs: WorkerJobs,
-    private readonly at: Surroundings,
+    private readonly at: FaultTargetLocator,
   ) {}
 
-  async last(fault: LastingFault, place: Place, mark: Mark): Promise<Lasting> {
+  async injectLasting(fault: LastingFault, place: FaultTarget, mark: RecordEvent): Promise<ActiveFault> {
     if (place === "workers") return this.pauseWorkers(mark);
     const name =
-      place === "worker-node" ? this.at.workerNode().name : place === "leader" ? await this.at.nomadLeader() : CONSUL;
+      place === "worker-node"
+        ? this.at.workerNode().name
+        : place === "leader"
+          ? await this.at.nomadLeader()
+          : CONSUL_SERVERS_TARGET;
     const entries = await this.breaker.break(fault, [name], {}, (line) => mark("fault", line));
     return {
-      ...(place === "leader" ? { confirm: () => this.anotherLeads(name, mark) } : {}),
+      ...(place === "leader" ? { confirm: () => this.confirmNewLeader(name, mark) } : {}),
       heal: async () => void (await this.breaker.heal({ entries }, (line) => mark("heal", line))),
     };
   }
@@ -53,7 +57,7 @@ export class LabFaults {
    * Confirms that Nomad elected a new leader.
    * @throws Error if it did not, because an uninterrupted worker would then prove nothing
    */
-  private async anotherLeads(lost: string, mark: Mark): Promise<void> {
+  private async confirmNewLeader(lost: string, mark: RecordEvent): Promise<void> {
     const leader = await this.at.nomadLeader();
     if (leader === lost)
       throw new ProblemError(
@@ -64,7 +68,7 @@ export class LabFaults {
     mark("seen", `${leader} leads Nomad's servers`);
   }
 
-  async happen(fault: MomentaryFault, mark: Mark): Promise<void> {
+  async injectMomentary(fault: MomentaryFault, mark: RecordEvent): Promise<void> {
     const node = this.at.workerNode();
     switch (fault) {
       case "restart-consul-leader": {
@@ -87,7 +91,7 @@ export class LabFaults {
       case "kill-engine":
         return this.killUnit(node, "docker", "Docker daemon", mark);
       case "kill-wrapper":
-        return this.killFirstProcesses(mark);
+        return this.killMainProcesses(mark);
     }
   }
 
@@ -95,7 +99,7 @@ export class LabFaults {
    * Kills a systemd unit's main process with SIGKILL.
    * @throws Error if it was not running or survives, because an uninterrupted worker would then prove nothing
    */
-  private async killUnit(node: Machine, unit: string, title: string, mark: Mark): Promise<void> {
+  private async killUnit(node: Machine, unit: string, title: string, mark: RecordEvent): Promise<void> {
     const main = async (): Promise<string> =>
       (
         await this.engine.text(["exec", node.container, "systemctl", "show", "--property", "MainPID", "--value", unit])
@@ -109,7 +113,7 @@ export class LabFaults {
       );
     mark("fault", `${node.name}: ${title} killed with -9`);
     await this.engine.text(["exec", node.container, "systemctl", "kill", "--kill-whom", "main", "-s", "SIGKILL", unit]);
-    for (const end = Date.now() + GONE_WITHIN.milliseconds; (await main()) === before; await pause(100)) {
+    for (const end = Date.now() + PROCESS_EXIT_TIMEOUT.milliseconds; (await main()) === before; await pause(100)) {
       if (Date.now() > end)
         throw new ProblemError(
           "no-fault",
@@ -120,11 +124,13 @@ export class LabFaults {
   }
 
   /** Kills the main process of both workers' containers: the lease wrapper, and the plain worker itself. */
-  private async killFirstProcesses(mark: Mark): Promise<void> {
-    const tasks = await this.bothTasks();
+  private async killMainProcesses(mark: RecordEvent): Promise<void> {
+    const tasks = await this.listWorkerTasks();
     await Promise.all(
       tasks.map(async ({ job, node, container }) => {
-        const pid = firstProcess(await this.engine.inside(node.container).lines(["top", container, "-eo", "pid,args"]));
+        const pid = findMainProcessId(
+          await this.engine.inside(node.container).lines(["top", container, "-eo", "pid,args"]),
+        );
         if (!pid) throw new Error(`${job}: nothing to kill in ${container}`);
         mark("fault", `${job}: ${job === JOBS.worker ? "lease wrapper" : "worker"} killed with -9`);
         await this.engine.text(["exec", node.container, "kill", "-9", pid]);
@@ -132,7 +138,7 @@ export class LabFaults {
     );
   }
 
-  private async pauseWorkers(mark: Mark): Promise<Lasting> {
+  private async pauseWorkers(mark: RecordEvent): Promise<ActiveFault> {
     const entries = await this.breaker.break("pause", [JOBS.worker], {}, (line) => mark("fault", line));
     const plain = await this.jobs.tasks(PLAIN_JOB);
     for (const { node, container } of plain) await this.engine.inside(node.container).text(["pause", container]);
@@ -143,7 +149,7 @@ export class LabFaults {
     return { heal };
   }
 
-  private async bothTasks() {
+  private async listWorkerTasks() {
     return [...(await this.jobs.tasks(JOBS.worker)), ...(await this.jobs.tasks(PLAIN_JOB))];
   }
 }
@@ -152,7 +158,7 @@ export class LabFaults {
  * Returns the PID of a container's command below its init: the lease wrapper if there is one, otherwise the worker.
  * @param top output lines of `docker top -eo pid,args`
  */
-export function firstProcess(top: readonly string[]): string | undefined {
+export function findMainProcessId(top: readonly string[]): string | undefined {
   const processes = top
     .slice(1)
     .map((line) => /^\s*(\d+)\s+(.*)$/.exec(line))

@@ -1,22 +1,22 @@
 /** Records a case while it runs, and collects the evidence from all sources when it ends. */
 import { JOBS } from "../../contracts/services";
-import type { BetweenRuns } from "./between-runs";
+import type { InterRunOverlapTracker } from "./between-runs";
 import type { DrillClock } from "./clock";
 import type { DatabaseRecord } from "./database";
-import { countOrders, workerOrders, type ExchangeRecord } from "./exchange";
+import { countOrders, leasedWorkerOrderTimes, type ExchangeRecord } from "./exchange";
 import { startOrders } from "./order-stream";
-import { phasesOf, type WrapperLog } from "./phases";
+import { parseLeasePhases, type WrapperLog } from "./phases";
 import { FROZEN_AFTER_MS, type LeasePhase } from "./result";
-import type { Observation } from "./scene";
+import type { Observation } from "./drill-lab";
 import type { TickReader } from "./tick-reader";
 import type { TickRecord } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
-export interface ObservedSources {
-  readonly clock: Pick<DrillClock, "now" | "toWall" | "ofWall">;
+export interface EvidenceSources {
+  readonly clock: Pick<DrillClock, "now" | "toWall" | "fromWall">;
   readonly record: TickRecord;
-  readonly reader: Pick<TickReader, "caughtUp">;
-  readonly between: BetweenRuns;
+  readonly reader: Pick<TickReader, "waitUntilCaughtUp">;
+  readonly between: InterRunOverlapTracker;
   readonly jobs: Pick<WorkerJobs, "allocations" | "log">;
   readonly exchange: Pick<ExchangeRecord, "connections" | "orders" | "repeatedRequests">;
   readonly database: Pick<DatabaseRecord, "count">;
@@ -27,17 +27,17 @@ export interface ObservedSources {
 }
 
 /** How much tick history to keep from before a case, so that a worker that was already running shows as such. */
-const BEFORE_MS = 10_000;
+const TICK_HISTORY_MS = 10_000;
 /** Bytes to read from a lease wrapper's log: several hours, including its worker's output. */
 const LOG_BYTES = 400_000;
 /** Number of recent allocations whose logs are read, each from its own node. Covers all that one case can create. */
-const NEWEST_ALLOCATIONS = 8;
+const MAX_ALLOCATION_LOGS = 8;
 
-export async function observeLab(sources: ObservedSources): Promise<Observation> {
+export async function observeLab(sources: EvidenceSources): Promise<Observation> {
   const { clock, record, reader, between, exchange, database, gateways, token } = sources;
   const from = clock.now();
   between.begin(from);
-  record.forgetBefore(Math.min(between.neededFrom(), from - BEFORE_MS));
+  record.discardBefore(Math.min(between.earliestPendingTime(), from - TICK_HISTORY_MS));
   const orders = startOrders(gateways, token);
   return {
     from,
@@ -48,7 +48,7 @@ export async function observeLab(sources: ObservedSources): Promise<Observation>
     end: async (to) => {
       between.end(to);
       await orders.stop();
-      await reader.caughtUp();
+      await reader.waitUntilCaughtUp();
       record.checkReadable();
       const stretches = record.stretches(from, to);
       const leased = stretches.filter(({ policy }) => policy === "lease").sort((a, b) => a.to - b.to);
@@ -58,15 +58,15 @@ export async function observeLab(sources: ObservedSources): Promise<Observation>
         exchange.orders(from),
         Promise.all(orders.loads.map((load) => exchange.repeatedRequests(load))),
         database.count({ from: clock.toWall(from), to: clock.toWall(to), instances }),
-        phasesWithin(sources, from, to),
+        readLeasePhases(sources, from, to),
       ]);
       return {
         stretches,
         connections,
         phases,
-        overlapBeforeMs: between.judge(record),
+        overlapBeforeMs: between.measureOverlap(record),
         lastWorkerRuns: runWriters.filter((instance) => instance === leased.at(-1)?.instance).length,
-        workerOrders: workerOrders(seen, { from, to }),
+        workerOrders: leasedWorkerOrderTimes(seen, { from, to }),
         duplicates: {
           ...countOrders(
             seen,
@@ -82,10 +82,10 @@ export async function observeLab(sources: ObservedSources): Promise<Observation>
 }
 
 /** Returns the lease phases logged between two times. They only explain the result, so an unreadable log is skipped. */
-async function phasesWithin({ jobs, clock, say }: ObservedSources, from: number, to: number): Promise<LeasePhase[]> {
+async function readLeasePhases({ jobs, clock, say }: EvidenceSources, from: number, to: number): Promise<LeasePhase[]> {
   const allocations = (await jobs.allocations(JOBS.worker))
     .sort((a, b) => b.createdAt - a.createdAt)
-    .slice(0, NEWEST_ALLOCATIONS);
+    .slice(0, MAX_ALLOCATION_LOGS);
   const logs = await Promise.all(
     allocations.flatMap(({ id, node }) =>
       (["stdout", "stderr"] as const).map(async (stream): Promise<WrapperLog | undefined> => {
@@ -97,7 +97,7 @@ async function phasesWithin({ jobs, clock, say }: ObservedSources, from: number,
     ),
   );
   const phases = logs
-    .flatMap((log) => (log ? phasesOf(log, (wall) => clock.ofWall(wall)) : []))
+    .flatMap((log) => (log ? parseLeasePhases(log, (wall) => clock.fromWall(wall)) : []))
     .filter(({ at }) => at >= from && at <= to);
   if (phases.length === 0 && logs.every((log) => log === undefined)) say("no wrapper's log could be read");
   return phases.sort((a, b) => a.at - b.at);

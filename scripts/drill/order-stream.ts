@@ -6,7 +6,7 @@ import { startLoad } from "../lab/load/generator";
 
 /** Order rate per gateway: enough to cover every second, with negligible load. */
 const ORDERS_PER_SECOND = 1;
-const DECISION = "/agents/gold-rl-agent/runs/drill/decisions";
+const DECISION_PATH = "/agents/gold-rl-agent/runs/drill/decisions";
 
 export interface OrderStream {
   /** Request id prefixes, one per gateway's load generator. */
@@ -25,7 +25,7 @@ export function startOrders(gateways: readonly string[], token: string): OrderSt
     startLoad({
       url,
       rate: ORDERS_PER_SECOND,
-      write: { path: DECISION, share: 1, body: () => ({ market: { candles: [{ close: 1 }], lastPrice: 2 } }) },
+      write: { path: DECISION_PATH, share: 1, body: () => ({ market: { candles: [{ close: 1 }], lastPrice: 2 } }) },
       token,
       signal: end.signal,
     }),

@@ -22,7 +22,7 @@ export interface WrapperLog {
  * Parses the phase changes from a lease wrapper's log.
  * @param onClock converts epoch milliseconds to the workers' monotonic clock
  */
-export function phasesOf(
+export function parseLeasePhases(
   { node, allocation, text, whole }: WrapperLog,
   onClock: (wallMs: number) => number,
 ): LeasePhase[] {

@@ -20,7 +20,7 @@ export interface ProgressProps {
 }
 
 const SECOND_MS = 1_000;
-const CLEAR = "\r\u001b[2K";
+const CLEAR_LINE = "\r\u001b[2K";
 
 export function drillProgress({
   terminal,
@@ -37,11 +37,11 @@ export function drillProgress({
   const live = (): void => {
     if (terminal && title !== undefined)
       writeRaw(
-        `${CLEAR}${`${stamp()} ${title}, ${((clock() - caseBegan) / 1_000).toFixed(0)} s: ${last}`.slice(0, columns - 1)}`,
+        `${CLEAR_LINE}${`${stamp()} ${title}, ${((clock() - caseBegan) / 1_000).toFixed(0)} s: ${last}`.slice(0, columns - 1)}`,
       );
   };
   const line = (text: string): void => {
-    if (terminal) writeRaw(CLEAR);
+    if (terminal) writeRaw(CLEAR_LINE);
     write(text);
     live();
   };
@@ -66,7 +66,7 @@ export function drillProgress({
     close: () => {
       clearInterval(timer);
       title = undefined;
-      if (terminal) writeRaw(CLEAR);
+      if (terminal) writeRaw(CLEAR_LINE);
     },
   };
 }

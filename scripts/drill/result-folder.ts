@@ -6,13 +6,13 @@ import { replaceFile } from "../systems/replace-file";
 import type { DrillReport } from "./result";
 
 export const DRILL_FOLDER = ".gvfx/lab/drill";
-const RESULT = "result.json";
+const RESULT_FILE = "result.json";
 
 export class ResultFolder {
   constructor(readonly path: string) {}
 
   /** Creates the results folder for a new drill, named after its start time. */
-  static begin(createdAt: string, parent = DRILL_FOLDER): ResultFolder {
+  static create(createdAt: string, parent = DRILL_FOLDER): ResultFolder {
     const path = join(parent, createdAt.replace(/\..*$/, "").replaceAll(":", "-"));
     mkdirSync(path, { recursive: true });
     return new ResultFolder(path);
@@ -22,7 +22,7 @@ export class ResultFolder {
   static newest(parent = DRILL_FOLDER): ResultFolder {
     const names = existsSync(parent)
       ? readdirSync(parent)
-          .filter((name) => existsSync(join(parent, name, RESULT)))
+          .filter((name) => existsSync(join(parent, name, RESULT_FILE)))
           .sort()
       : [];
     const last = names.at(-1);
@@ -37,17 +37,17 @@ export class ResultFolder {
 
   /** Reads the drill report. @throws Error if the folder has none */
   read(): DrillReport {
-    const file = join(this.path, RESULT);
+    const file = join(this.path, RESULT_FILE);
     if (!existsSync(file))
       throw new ProblemError(
         "no-drill",
         { folder: this.path },
-        `${this.path} holds no drill (there is no ${RESULT} in it); drills are in ${DRILL_FOLDER}`,
+        `${this.path} holds no drill (there is no ${RESULT_FILE} in it); drills are in ${DRILL_FOLDER}`,
       );
     return JSON.parse(readFileSync(file, "utf8")) as DrillReport;
   }
 
   write(report: DrillReport): void {
-    replaceFile(join(this.path, RESULT), `${JSON.stringify(report, null, 1)}\n`);
+    replaceFile(join(this.path, RESULT_FILE), `${JSON.stringify(report, null, 1)}\n`);
   }
 }

@@ -20,10 +20,10 @@ export const FROZEN_AFTER_MS = 500;
  * Longest pause in ticks that is attributed to machine load instead of the fault. On two cores, starting a container or
  * an agent was seen to stall a process for 0.6 s.
  */
-export const STALLED_FOR_MS = 1_000;
+export const MAX_STALL_MS = 1_000;
 
 /** An interval in which one worker process ran without a pause, from its first tick to its last. */
-export interface Stretch {
+export interface RunningInterval {
   readonly policy: Policy;
   /** Identifies the worker process by host name, PID and a random part. A restarted worker is a new instance. */
   readonly instance: string;
@@ -36,7 +36,7 @@ export interface Stretch {
 }
 
 /** A WebSocket of a worker, as the exchange saw it. */
-export interface Connection {
+export interface ExchangeConnection {
   readonly policy: Policy;
   readonly instance: string;
   readonly from: number;
@@ -85,7 +85,7 @@ export interface PolicyMeasures {
   readonly longestGapMs: number;
   /** Number of worker processes that started during the case. */
   readonly starts: number;
-  /** Whether the original process was the only worker, and never paused for more than STALLED_FOR_MS. */
+  /** Whether the original process was the only worker, and never paused for more than MAX_STALL_MS. */
   readonly undisturbed: boolean;
   /**
    * Time from the first fault or action until the last gap ended; 0 if the worker never stopped, null if none ran at
@@ -100,8 +100,8 @@ export interface PolicyMeasures {
  * `node-lost`: the gap after a node is lost, whether or not it is the leader.
  * `frozen`: the overlap after a node was paused past its lease.
  */
-export const BOUNDS = ["hand-over", "node-lost", "frozen"] as const;
-export type BoundId = (typeof BOUNDS)[number];
+export const BOUND_IDS = ["hand-over", "node-lost", "frozen"] as const;
+export type BoundId = (typeof BOUND_IDS)[number];
 
 export interface Expectation {
   /** Identifies the kind of expectation. Absent in older reports. */
@@ -116,7 +116,7 @@ export interface Expectation {
 }
 
 /** Duplicate work counted during a case, at the exchange and in the database. */
-export interface Duplicates {
+export interface DuplicateCounts {
   /**
    * Orders that the exchange received more than once, by client order id or by API request. Excludes the plain
    * workers'.
@@ -151,11 +151,11 @@ export interface CaseRun {
   readonly from: number;
   readonly to: number;
   readonly events: readonly DrillEvent[];
-  readonly stretches: readonly Stretch[];
-  readonly connections: readonly Connection[];
+  readonly stretches: readonly RunningInterval[];
+  readonly connections: readonly ExchangeConnection[];
   readonly phases: readonly LeasePhase[];
   readonly measures: Readonly<Record<Policy, PolicyMeasures>>;
-  readonly duplicates: Duplicates;
+  readonly duplicates: DuplicateCounts;
   readonly expectations: readonly Expectation[];
   /** Time from the last heal, or the end of the action, until the lab was healthy; null after a timeout. */
   readonly recoveredMs: number | null;
@@ -179,14 +179,14 @@ export interface DrillMachine {
   readonly engine: string;
 }
 
-export interface NotRun {
+export interface SkippedRun {
   readonly caseId: string;
   readonly title: string;
   readonly why: string;
 }
 
 /** A run that an error in the drill aborted, and that was later restarted. */
-export type BrokenOff = Pick<CaseRun, "caseId" | "title" | "repetition" | "startedAt"> & { readonly error: string };
+export type AbortedRun = Pick<CaseRun, "caseId" | "title" | "repetition" | "startedAt"> & { readonly error: string };
 
 /** Runs carried over into a resumed drill, from another commit or from settings that do not affect their cases. */
 export interface EarlierRuns {
@@ -206,9 +206,9 @@ export interface DrillReport {
   readonly settings: DrillSettings;
   readonly machine: DrillMachine;
   readonly runs: readonly CaseRun[];
-  readonly notRun: readonly NotRun[];
+  readonly notRun: readonly SkippedRun[];
   /** Aborted runs that were restarted. Those not yet restarted are still in `runs`. @default none */
-  readonly brokeOff?: readonly BrokenOff[];
+  readonly brokeOff?: readonly AbortedRun[];
   /**
    * Identifies the `runs` that were made before the drill resumed with another commit or other settings.
    * @default none
@@ -217,6 +217,6 @@ export interface DrillReport {
 }
 
 /** Returns whether a run completed and met all its expectations. */
-export function passed({ expectations, error }: CaseRun): boolean {
+export function hasRunPassed({ expectations, error }: CaseRun): boolean {
   return error === null && expectations.length > 0 && expectations.every(({ held }) => held);
 }

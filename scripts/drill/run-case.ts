@@ -3,31 +3,31 @@
  * evaluates what the workers wrote.
  */
 import { Duration } from "../../contracts/units";
-import { measuresOf, silenceOf } from "./analysis";
-import type { DrillCase, Step } from "./case";
-import { judge } from "./expectations";
-import { STALLED_FOR_MS, type CaseRun, type DrillEvent } from "./result";
-import type { Mark, Scene } from "./scene";
+import { measurePolicy, longestSilenceDuringFault } from "./analysis";
+import type { DrillCase, CaseStep } from "./case";
+import { evaluateExpectations } from "./expectations";
+import { MAX_STALL_MS, type CaseRun, type DrillEvent } from "./result";
+import type { RecordEvent, DrillLab } from "./drill-lab";
 import { Interrupted } from "../command/errors";
 
 /** Baseline period before the fault, in which both workers are seen running. */
-const CALM = Duration.seconds(3);
+const BASELINE_PERIOD = Duration.seconds(3);
 /** How long the lab must stay healthy. Anything about to fail does so within one health check interval. */
-const STAYS_WELL = Duration.seconds(3);
+const MIN_HEALTHY_TIME = Duration.seconds(3);
 /**
  * Observation time after recovery. A second worker would start within 4 s; the rest shows that the worker outlived that
  * time even if its last ticks stall.
  */
-const SETTLE = Duration.seconds(4).plus(Duration.ms(STALLED_FOR_MS));
-const LOOK_EVERY = Duration.ms(500);
+const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_STALL_MS));
+const POLL_INTERVAL = Duration.ms(500);
 /**
  * Time allowed for recovery, as in scripts/lab/outages: twice a template's longest retry interval, plus the follow-up.
  */
-export const WELL_WITHIN = Duration.minutes(3);
+export const RECOVERY_TIMEOUT = Duration.minutes(3);
 /** Time allowed for a replacement worker to start. After that, the fault is healed and the run is evaluated anyway. */
-export const REPLACED_WITHIN = Duration.seconds(75);
+export const REPLACEMENT_TIMEOUT = Duration.seconds(75);
 /** How long a new worker must keep running to count as a replacement. */
-const REPLACED_FOR = Duration.seconds(2);
+const MIN_REPLACEMENT_UPTIME = Duration.seconds(2);
 
 export interface CaseOptions {
   readonly repetition: number;
@@ -42,12 +42,12 @@ export interface CaseOptions {
  */
 export async function runCase(
   drillCase: DrillCase,
-  scene: Scene,
+  scene: DrillLab,
   { repetition, say, startedAt }: CaseOptions,
 ): Promise<CaseRun> {
   const { id: caseId, title, group } = drillCase;
   const events: DrillEvent[] = [];
-  const mark: Mark = (kind, what) => {
+  const mark: RecordEvent = (kind, what) => {
     events.push({ at: scene.now(), kind, what });
     say(what);
   };
@@ -61,9 +61,9 @@ export async function runCase(
     let healedAt: number | undefined;
     let broke: unknown;
     try {
-      await scene.wait(CALM);
+      await scene.wait(BASELINE_PERIOD);
       for (const step of drillCase.steps) {
-        const done = await perform(step, scene, mark);
+        const done = await performStep(step, scene, mark);
         [refused, healedAt] = [done.refused ?? refused, done.healedAt ?? healedAt];
       }
     } catch (error) {
@@ -75,8 +75,8 @@ export async function runCase(
     let recoveredMs: number | null;
     try {
       if (broke) throw broke;
-      recoveredMs = await untilWell(scene, mark, healedAt);
-      await scene.wait(SETTLE);
+      recoveredMs = await waitUntilHealthy(scene, mark, healedAt);
+      await scene.wait(POST_RECOVERY_PERIOD);
     } catch (error) {
       await observation.abandon();
       throw error;
@@ -84,27 +84,27 @@ export async function runCase(
     const to = scene.now();
     const { overlapBeforeMs, lastWorkerRuns, workerOrders, ...evidence } = await observation.end(to);
     const observed = { from, to, events, ...evidence };
-    const measures = { lease: measuresOf("lease", observed), plain: measuresOf("plain", observed) };
+    const measures = { lease: measurePolicy("lease", observed), plain: measurePolicy("plain", observed) };
     return {
       ...known,
       ...observed,
       measures,
       recoveredMs,
-      expectations: judge(drillCase.expect, {
+      expectations: evaluateExpectations(drillCase.expect, {
         measures,
         duplicates: evidence.duplicates,
         recoveredMs,
         refused,
         overlapBeforeMs,
         lastWorkerRuns,
-        silentForMs: silenceOf(workerOrders, events),
+        silentForMs: longestSilenceDuringFault(workerOrders, events),
       }),
       error: null,
     };
   } catch (error) {
     if (error instanceof Interrupted) throw error;
     const observed = { from, to: scene.now(), events, stretches: [], connections: [], phases: [] };
-    const measures = { lease: measuresOf("lease", observed), plain: measuresOf("plain", observed) };
+    const measures = { lease: measurePolicy("lease", observed), plain: measurePolicy("plain", observed) };
     return {
       ...known,
       ...observed,
@@ -124,10 +124,10 @@ export async function runCase(
  * Performs one step of a case.
  * @returns Nomad's rejection message, if any, and the heal time if the step then waited for a replacement worker
  */
-async function perform(
-  step: Step,
-  scene: Scene,
-  mark: Mark,
+async function performStep(
+  step: CaseStep,
+  scene: DrillLab,
+  mark: RecordEvent,
 ): Promise<{ readonly refused?: string; readonly healedAt?: number }> {
   if ("wait" in step) {
     await scene.wait(step.wait);
@@ -135,7 +135,7 @@ async function perform(
   }
   const before = new Set(scene.running("lease").map(({ instance }) => instance));
   const { refused, confirm, heal } = await scene.perform(step, mark);
-  const replaced = (): Promise<void> => untilReplaced(scene, before, mark);
+  const replaced = (): Promise<void> => waitForReplacement(scene, before, mark);
   const lasts = "for" in step ? step.for : undefined;
   try {
     if (lasts === "until replaced") await replaced();
@@ -151,37 +151,37 @@ async function perform(
   return { refused, healedAt };
 }
 
-async function untilReplaced(scene: Scene, before: ReadonlySet<string>, mark: Mark): Promise<void> {
+async function waitForReplacement(scene: DrillLab, before: ReadonlySet<string>, mark: RecordEvent): Promise<void> {
   const began = scene.now();
   let since: number | undefined;
-  while (scene.now() - began < REPLACED_WITHIN.milliseconds) {
+  while (scene.now() - began < REPLACEMENT_TIMEOUT.milliseconds) {
     const other = scene.running("lease").find(({ instance }) => !before.has(instance));
     since = other ? (since ?? scene.now()) : undefined;
-    if (other && since !== undefined && scene.now() - since >= REPLACED_FOR.milliseconds)
+    if (other && since !== undefined && scene.now() - since >= MIN_REPLACEMENT_UPTIME.milliseconds)
       return mark("seen", `another worker runs on ${other.node}`);
-    await scene.wait(LOOK_EVERY);
+    await scene.wait(POLL_INTERVAL);
   }
-  mark("seen", `no other worker within ${REPLACED_WITHIN}`);
+  mark("seen", `no other worker within ${REPLACEMENT_TIMEOUT}`);
 }
 
 /**
  * Waits until the lab stays healthy. Returns the milliseconds from `healedAt` until it became healthy, or null after a
  * timeout.
  */
-async function untilWell(scene: Scene, mark: Mark, healedAt = scene.now()): Promise<number | null> {
+async function waitUntilHealthy(scene: DrillLab, mark: RecordEvent, healedAt = scene.now()): Promise<number | null> {
   const began = scene.now();
   let since: number | undefined;
   let problems: readonly string[] = [];
-  while (scene.now() - began <= WELL_WITHIN.milliseconds) {
+  while (scene.now() - began <= RECOVERY_TIMEOUT.milliseconds) {
     problems = await scene.problems();
     const at = scene.now();
     since = problems.length === 0 ? (since ?? at) : undefined;
-    if (since !== undefined && at - since >= STAYS_WELL.milliseconds) {
+    if (since !== undefined && at - since >= MIN_HEALTHY_TIME.milliseconds) {
       mark("seen", "the lab is healthy");
       return Math.max(0, since - healedAt);
     }
-    await scene.wait(LOOK_EVERY);
+    await scene.wait(POLL_INTERVAL);
   }
-  mark("seen", `not healthy within ${WELL_WITHIN}: ${problems.join("; ") || "it did not stay healthy"}`);
+  mark("seen", `not healthy within ${RECOVERY_TIMEOUT}: ${problems.join("; ") || "it did not stay healthy"}`);
   return null;
 }

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import type { Environment, Lab } from "../../environments/schema";
 import type { DrillCase } from "./case";
 import { CASES } from "./cases";
-import { broughtForward, withoutRunsOf } from "./brought-forward";
-import { commitOf, drillMachine, valuesOf } from "./circumstances";
+import { carryOverValidRuns, withoutRunsOf } from "./resume";
+import { currentCommit, drillMachine, timingSettings } from "./run-conditions";
 import { runDrill } from "./drill";
-import { openLabScene, type OpenedScene } from "./lab-scene";
+import { openDrillLab, type OpenedDrillLab } from "./local-lab";
 import type { Progress } from "./progress";
 import { reportJson } from "./report/json";
 import { drillPage } from "./report/page";
@@ -24,33 +24,36 @@ export interface SingletonOptions {
    * repetitions).
    * @default start a new drill
    */
-  readonly goOn?: "its" | "these";
+  readonly resume?: "its" | "these";
   /** Cases whose runs are repeated when a drill resumes. @default none */
   readonly again?: readonly DrillCase[];
   readonly progress: Progress;
   readonly signal: AbortSignal;
   /** Opens the lab to drill. @default the local lab */
-  readonly open?: (...at: Parameters<typeof openLabScene>) => Promise<Omit<OpenedScene, "workers">>;
+  readonly open?: (...at: Parameters<typeof openDrillLab>) => Promise<Omit<OpenedDrillLab, "workers">>;
   /** Folder that contains every drill's results folder. @default .gvfx/lab/drill */
   readonly parent?: string;
 }
 
-export interface Finished {
+export interface FinishedDrill {
   readonly report: DrillReport;
   readonly folder: string;
 }
 
-export async function drillSingleton(env: Environment, lab: Lab, options: SingletonOptions): Promise<Finished> {
-  const { cases, repetitions, goOn, again = [], progress, signal, open = openLabScene, parent } = options;
+export async function runSingletonDrill(env: Environment, lab: Lab, options: SingletonOptions): Promise<FinishedDrill> {
+  const { cases, repetitions, resume: goOn, again = [], progress, signal, open = openDrillLab, parent } = options;
   // Load the earlier drill before touching the lab, so that one that cannot resume fails immediately.
   const earlier = goOn ? ResultFolder.newest(parent) : undefined;
   const begun =
     earlier &&
-    broughtForward(withoutRunsOf(earlier.read(), again), { commit: await commitOf(), values: valuesOf(env) });
+    carryOverValidRuns(withoutRunsOf(earlier.read(), again), {
+      commit: await currentCommit(),
+      values: timingSettings(env),
+    });
   const opened = await open(env, lab, { signal, say: (line) => progress.say(line) });
   try {
     const report = begun ?? (await newReport(env, options, opened));
-    const folder = earlier ?? ResultFolder.begin(report.createdAt, parent);
+    const folder = earlier ?? ResultFolder.create(report.createdAt, parent);
     const wanted =
       goOn === "these"
         ? { cases, repetitions }
@@ -75,12 +78,12 @@ export async function drillSingleton(env: Environment, lab: Lab, options: Single
 async function newReport(
   env: Environment,
   { cases, leftOut = [], repetitions }: Pick<SingletonOptions, "cases" | "leftOut" | "repetitions">,
-  { engineVersion }: Pick<OpenedScene, "engineVersion">,
+  { engineVersion }: Pick<OpenedDrillLab, "engineVersion">,
 ): Promise<DrillReport> {
   return {
     createdAt: new Date().toISOString(),
-    commit: await commitOf(),
-    settings: { environment: env.name, cases: cases.map(({ id }) => id), repetitions, values: valuesOf(env) },
+    commit: await currentCommit(),
+    settings: { environment: env.name, cases: cases.map(({ id }) => id), repetitions, values: timingSettings(env) },
     machine: drillMachine(engineVersion),
     runs: [],
     notRun: leftOut.map(({ id, title }) => ({ caseId: id, title, why: "skipped by --skip-long: it takes minutes" })),

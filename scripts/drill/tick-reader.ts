@@ -11,12 +11,12 @@ import type { TickRecord } from "./tick-record";
 import { parseJson } from "../command/json";
 
 /** Delay before the reader is restarted on a node, for example after the node was stopped. */
-const AGAIN_AFTER = Duration.ms(500);
+const RECONNECT_DELAY = Duration.ms(500);
 /**
  * Time allowed for reading a node's ticks. A recovered node responds immediately; after this time, its worker's
  * activity is unknown.
  */
-const CAUGHT_UP_WITHIN = Duration.seconds(30);
+const CATCH_UP_TIMEOUT = Duration.seconds(30);
 
 /**
  * Python program that prints each tick file's new complete lines, and a scan timestamp, every 200 ms. It exits by
@@ -24,7 +24,7 @@ const CAUGHT_UP_WITHIN = Duration.seconds(30);
  * reads only the last 8 KiB per file. File offsets arrive on standard input, because an argument is limited to 128 KiB,
  * which is a few hundred files.
  */
-const PROGRAM = String.raw`
+const TICK_READER_PROGRAM = String.raw`
 import glob, json, os, sys, time
 pattern, first, offsets = sys.argv[1], sys.argv[2] == "first", json.load(sys.stdin)
 def say(**what):
@@ -57,7 +57,7 @@ while time.monotonic() < end:
     time.sleep(0.2)
 `;
 
-const lineSchema = z.union([
+const readerOutputSchema = z.union([
   z.object({ path: z.string(), to: z.number(), text: z.string() }),
   z.object({ looked: z.number() }),
   z.object({ boot: z.string() }),
@@ -74,7 +74,7 @@ export interface TickReaderProps {
 
 export class TickReader {
   private readonly stop = new AbortController();
-  private readonly lookedAt = new Map<string, number>();
+  private readonly lastScanAt = new Map<string, number>();
   private running: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly props: TickReaderProps) {}
@@ -92,13 +92,13 @@ export class TickReader {
    * Waits until all ticks written so far have been read.
    * @throws Error if a node cannot be read, which leaves its worker's activity unknown
    */
-  async caughtUp(): Promise<void> {
+  async waitUntilCaughtUp(): Promise<void> {
     const { nodes, clock } = this.props;
     const asked = clock.now();
     const late = await pollUntil(
-      async () => nodes.map(({ name }) => name).filter((name) => (this.lookedAt.get(name) ?? -Infinity) <= asked),
+      async () => nodes.map(({ name }) => name).filter((name) => (this.lastScanAt.get(name) ?? -Infinity) <= asked),
       (names) => names.length === 0,
-      { ms: CAUGHT_UP_WITHIN.milliseconds, everyMs: 100 },
+      { ms: CATCH_UP_TIMEOUT.milliseconds, everyMs: 100 },
     );
     if (late.length > 0)
       throw new Error(
@@ -117,7 +117,7 @@ export class TickReader {
         container,
         "python3",
         "-c",
-        PROGRAM,
+        TICK_READER_PROGRAM,
         `${dataDir}/alloc/*/alloc/data/ticks.*.log`,
         first ? "first" : "again",
       ];
@@ -125,28 +125,28 @@ export class TickReader {
         .follow(
           args,
           (line) => {
-            if (this.take(name, line, offsets)) first = false;
+            if (this.handleLine(name, line, offsets)) first = false;
           },
           { signal: this.stop.signal, input: JSON.stringify(offsets) },
         )
         .catch(() => undefined);
-      await pause(AGAIN_AFTER.milliseconds, undefined, { signal: this.stop.signal }).catch(() => undefined);
+      await pause(RECONNECT_DELAY.milliseconds, undefined, { signal: this.stop.signal }).catch(() => undefined);
     }
   }
 
   /** Handles one line of the reader's output. Returns true if the line marks a completed scan. */
-  private take(node: string, line: string, offsets: Record<string, number>): boolean {
-    const parsed = lineSchema.safeParse(parseJson(line));
+  private handleLine(node: string, line: string, offsets: Record<string, number>): boolean {
+    const parsed = readerOutputSchema.safeParse(parseJson(line));
     // Any other line is a Docker error about a stopped or paused machine.
     if (!parsed.success) return false;
     const { data } = parsed;
     if ("path" in data) {
       offsets[data.path] = data.to;
-      this.props.record.take(node, data.path, data.text);
-    } else if ("boot" in data) this.props.clock.sameKernel(data.boot === ownBootId());
+      this.props.record.append(node, data.path, data.text);
+    } else if ("boot" in data) this.props.clock.setSameKernel(data.boot === ownBootId());
     else {
       this.props.clock.sample(data.looked);
-      this.lookedAt.set(node, data.looked);
+      this.lastScanAt.set(node, data.looked);
       return true;
     }
     return false;

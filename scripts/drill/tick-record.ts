@@ -1,8 +1,8 @@
 /** Stores the workers' ticks by file, and derives from them which workers ran when. */
 import { JOBS } from "../../contracts/services";
-import { readTicks, stretchesOf, type Tick } from "./analysis-ticks";
-import { FROZEN_AFTER_MS, POLICIES, type Policy, type Stretch } from "./result";
-import type { Running } from "./scene";
+import { parseTicks, groupTicksIntoIntervals, type Tick } from "./analysis-ticks";
+import { FROZEN_AFTER_MS, POLICIES, type Policy, type RunningInterval } from "./result";
+import type { RunningWorker } from "./drill-lab";
 
 export const PLAIN_JOB = `${JOBS.worker}-plain`;
 const POLICY_OF_JOB: Readonly<Record<string, Policy | undefined>> = { [JOBS.worker]: "lease", [PLAIN_JOB]: "plain" };
@@ -11,7 +11,7 @@ const POLICY_OF_JOB: Readonly<Record<string, Policy | undefined>> = { [JOBS.work
  * Maximum age of a running worker's newest tick. Ticks are written every 100 ms, read every 200 ms, and piped through
  * Docker.
  */
-export const SEEN_WITHIN_MS = 1_000;
+export const MAX_TICK_AGE_MS = 1_000;
 
 interface TickFile {
   readonly node: string;
@@ -37,12 +37,12 @@ export class TickRecord {
   private readonly unreadable = new Map<string, { readonly lines: readonly string[]; readonly told: number }>();
 
   /** Parses and stores complete lines that were appended to a tick file. */
-  take(node: string, path: string, text: string): void {
+  append(node: string, path: string, text: string): void {
     const policy = policyOfFile(path);
     if (!policy) return;
     const key = `${node}:${path}`;
     const file = this.files.get(key) ?? { node, policy, ticks: [] };
-    const { ticks, unreadable } = readTicks(text);
+    const { ticks, unreadable } = parseTicks(text);
     file.ticks.push(...ticks);
     this.files.set(key, file);
     if (unreadable.length === 0) return;
@@ -65,7 +65,7 @@ export class TickRecord {
   }
 
   /** Discards ticks older than `at`. */
-  forgetBefore(at: number): void {
+  discardBefore(at: number): void {
     for (const [key, file] of this.files) {
       file.ticks = file.ticks.filter((tick) => tick.at >= at);
       if (file.ticks.length === 0) this.files.delete(key);
@@ -73,11 +73,11 @@ export class TickRecord {
   }
 
   /** Returns every running interval that touches the window, unclipped. */
-  stretches(from: number, to: number): Stretch[] {
+  stretches(from: number, to: number): RunningInterval[] {
     return POLICIES.flatMap((policy) =>
       [...this.files.values()]
         .filter((file) => file.policy === policy)
-        .flatMap(({ node, ticks }) => stretchesOf(policy, node, ticks)),
+        .flatMap(({ node, ticks }) => groupTicksIntoIntervals(policy, node, ticks)),
     )
       .filter((stretch) => stretch.to >= from - FROZEN_AFTER_MS && stretch.from <= to)
       .sort((a, b) => a.from - b.from);
@@ -87,7 +87,7 @@ export class TickRecord {
    * Returns the wall clock minus the monotonic clock of the policy's newest tick, in milliseconds; undefined if there
    * is no tick.
    */
-  wallAhead(policy: Policy): number | undefined {
+  wallClockOffset(policy: Policy): number | undefined {
     const last = [...this.files.values()]
       .flatMap((file) => (file.policy === policy ? (file.ticks.at(-1) ?? []) : []))
       .sort((a, b) => b.at - a.at)[0];
@@ -95,10 +95,10 @@ export class TickRecord {
   }
 
   /** Returns the policy's workers that have ticked recently enough to count as running. */
-  running(policy: Policy, now: number): Running[] {
+  running(policy: Policy, now: number): RunningWorker[] {
     return [...this.files.values()].flatMap(({ node, policy: of, ticks }) => {
       const last = ticks.at(-1);
-      return of === policy && last && now - last.at <= SEEN_WITHIN_MS
+      return of === policy && last && now - last.at <= MAX_TICK_AGE_MS
         ? [{ policy, instance: last.instance, node }]
         : [];
     });

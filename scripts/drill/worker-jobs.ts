@@ -4,12 +4,12 @@ import type { Environment } from "../../environments/schema";
 import type { Engine } from "../systems/docker";
 import type { Machine } from "../systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../systems/nomad/client";
-import { isChanged, isTampered, original, plainJob } from "./job-variants";
+import { hasDrillChanges, isStoppedOrHasDrillEnv, withoutDrillChanges, plainWorkerJob } from "./job-variants";
 import type { NomadOperator, RegisteredJob } from "../systems/nomad/operator";
 import { PLAIN_JOB } from "./tick-record";
 
-export const GROUP = "worker";
-const TASK = "worker";
+export const WORKER_GROUP = "worker";
+const WORKER_TASK = "worker";
 
 export interface WorkerTask {
   readonly job: string;
@@ -54,7 +54,7 @@ export class WorkerJobs {
    */
   async placePlain(node: string): Promise<void> {
     await this.removePlain();
-    await this.operator.register(plainJob(original(await this.leased()), this.env, node));
+    await this.operator.register(plainWorkerJob(withoutDrillChanges(await this.leased()), this.env, node));
   }
 
   /** Removes the plain job in any state; does nothing when there is none. */
@@ -73,8 +73,8 @@ export class WorkerJobs {
    */
   async restoreLeased({ versions }: { readonly versions: boolean }): Promise<boolean> {
     const job = await this.leased();
-    if (!(versions ? isChanged(job) : isTampered(job))) return false;
-    await this.operator.register(original(job));
+    if (!(versions ? hasDrillChanges(job) : isStoppedOrHasDrillEnv(job))) return false;
+    await this.operator.register(withoutDrillChanges(job));
     return true;
   }
 
@@ -90,7 +90,7 @@ export class WorkerJobs {
   async tasks(job: string): Promise<WorkerTask[]> {
     return (await this.current(job)).flatMap(({ id, node: name }) => {
       const node = this.nodes.find((it) => it.name === name);
-      return node ? [{ job, allocation: id, node, container: `${TASK}-${id}` }] : [];
+      return node ? [{ job, allocation: id, node, container: `${WORKER_TASK}-${id}` }] : [];
     });
   }
 
@@ -100,6 +100,6 @@ export class WorkerJobs {
 
   /** Returns the last `bytes` of a worker task's log, or undefined if Nomad no longer has it. */
   async log(allocation: string, stream: "stdout" | "stderr", bytes: number): Promise<string | undefined> {
-    return this.client.taskLog(allocation, TASK, stream, bytes);
+    return this.client.taskLog(allocation, WORKER_TASK, stream, bytes);
   }
 }

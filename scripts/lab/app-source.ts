@@ -10,10 +10,10 @@ import { run } from "../systems/run";
 import { parseList } from "../command/options";
 
 /** Tag of images that were built from a checkout. */
-const TAG = "app-source";
+const APP_SOURCE_TAG = "app-source";
 /** The official Convex backend image. */
-const OFFICIAL_CONVEX = "ghcr.io/get-convex/convex-backend:latest";
-const FROM_CHECKOUT = { backend: "backend", frontend: "frontend", rlService: "rl-service" } as const;
+const OFFICIAL_CONVEX_IMAGE = "ghcr.io/get-convex/convex-backend:latest";
+const CHECKOUT_IMAGE_BY_ROLE = { backend: "backend", frontend: "frontend", rlService: "rl-service" } as const;
 
 /** A checkout of the app, and which of its images replace the test doubles. */
 export interface AppSource {
@@ -35,7 +35,7 @@ export interface AppSource {
  * @throws Error when an image name is unknown, or the real Convex is selected without a checkout to supply its
  * functions
  */
-export function appSourceOf(variables: Readonly<Record<string, string | undefined>>): AppSource | undefined {
+export function readAppSource(variables: Readonly<Record<string, string | undefined>>): AppSource | undefined {
   const convex = variables.GVFX_LAB_CONVEX?.trim();
   if (!variables.GVFX_APP_SOURCE) {
     if (convex)
@@ -48,7 +48,7 @@ export function appSourceOf(variables: Readonly<Record<string, string | undefine
     return undefined;
   }
   const only = variables.GVFX_APP_IMAGES === undefined ? undefined : parseList(variables.GVFX_APP_IMAGES);
-  const known: readonly string[] = Object.values(FROM_CHECKOUT);
+  const known: readonly string[] = Object.values(CHECKOUT_IMAGE_BY_ROLE);
   const unknown = (only ?? []).filter((name) => !known.includes(name));
   if (unknown.length > 0)
     throw new Error(
@@ -57,24 +57,24 @@ export function appSourceOf(variables: Readonly<Record<string, string | undefine
   return {
     checkout: variables.GVFX_APP_SOURCE,
     ...(only ? { only } : {}),
-    ...(convex ? { convex: convex === "official" ? OFFICIAL_CONVEX : convex } : {}),
+    ...(convex ? { convex: convex === "official" ? OFFICIAL_CONVEX_IMAGE : convex } : {}),
     ...(variables.NODE_EXTRA_CA_CERTS ? { caFile: variables.NODE_EXTRA_CA_CERTS } : {}),
   };
 }
 
 /** Names of the app's images that are built from the checkout. */
-export function builtImages({ only = Object.values(FROM_CHECKOUT) }: AppSource): readonly string[] {
+export function checkoutImageNames({ only = Object.values(CHECKOUT_IMAGE_BY_ROLE) }: AppSource): readonly string[] {
   return only;
 }
 
 /** Returns the local image to push for each role. Images built from a checkout replace the lab's defaults. */
-export function appSources(lab: Lab, source: AppSource | undefined): Readonly<Record<ImageRole, string>> {
+export function sourceImagesByRole(lab: Lab, source: AppSource | undefined): Readonly<Record<ImageRole, string>> {
   if (!source) return lab.sources;
-  const built = Object.entries(FROM_CHECKOUT).filter(([, name]) => builtImages(source).includes(name));
+  const built = Object.entries(CHECKOUT_IMAGE_BY_ROLE).filter(([, name]) => checkoutImageNames(source).includes(name));
   return {
     ...lab.sources,
     ...(source.convex ? { convex: source.convex } : {}),
-    ...Object.fromEntries(built.map(([role, name]) => [role, `tv-goldviewfx-${name}:${TAG}`])),
+    ...Object.fromEntries(built.map(([role, name]) => [role, `tv-goldviewfx-${name}:${APP_SOURCE_TAG}`])),
   };
 }
 
@@ -91,9 +91,9 @@ export async function buildAppImages(
     "--source",
     source.checkout,
     "--tag",
-    TAG,
+    APP_SOURCE_TAG,
     "--only",
-    builtImages(source).join(","),
+    checkoutImageNames(source).join(","),
     "--catalog",
     JSON.stringify({ gold: env.markets.gold, crypto: env.markets.crypto }),
     // A lab has no GPU, and may be unable to reach Google Fonts.

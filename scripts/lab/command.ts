@@ -4,8 +4,8 @@ import { loadEnvironment } from "../../environments/load";
 import { createActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { requireLab } from "../systems/connect";
-import { entrances, labUp, partsTable } from "./up";
-import { appSourceOf } from "./app-source";
+import { formatLabUrls, labUp, formatComponentsTable } from "./up";
+import { readAppSource } from "./app-source";
 import { registerBreak, registerHeal } from "./break/command";
 import { labDown } from "./down";
 import { registerExec } from "./exec";
@@ -51,18 +51,18 @@ export function labCommand(io: LabDependencies = {}): Command {
     .action(
       run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: Side }) => {
         const lab = requireLab(env);
-        const appSource = appSourceOf(variables);
+        const appSource = readAppSource(variables);
         if (lab.existing) {
           await labUp(env, lab, { terminal, write });
           return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");
         }
         write(
-          `The lab "${env.name}" on this machine. What is real, and what is a double:\n${partsTable(lab, appSource)}\n`,
+          `The lab "${env.name}" on this machine. What is real, and what is a double:\n${formatComponentsTable(lab, appSource)}\n`,
         );
         const began = Date.now();
         const timed = await labUp(env, lab, { appSource, owner, terminal, write });
-        write(`\nThe lab is up, after ${((Date.now() - began) / 1000).toFixed(0)} s:\n${entrances(env, lab)}`);
-        if (timings) write(`\n${timingsTable(timed)}`);
+        write(`\nThe lab is up, after ${((Date.now() - began) / 1000).toFixed(0)} s:\n${formatLabUrls(env, lab)}`);
+        if (timings) write(`\n${formatTimingsTable(timed)}`);
       }),
     );
 
@@ -91,7 +91,7 @@ export function labCommand(io: LabDependencies = {}): Command {
 }
 
 /** Formats each step's duration as a Markdown table, for docs/guides/lab.md. */
-export function timingsTable(timed: readonly StepTiming[]): string {
+export function formatTimingsTable(timed: readonly StepTiming[]): string {
   return [
     "| step | seconds |",
     "|---|---|",

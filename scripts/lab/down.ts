@@ -1,12 +1,12 @@
 /** `gvfx lab down`: removes all of the lab's resources, even after a partial or failed start. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { selectorOf } from "../../environments/load";
+import { environmentSelector } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
 import { Engine } from "../systems/docker";
 import { SSH_FOLDER } from "../systems/lab/ssh-login";
-import { labAccess } from "../systems/lab/credentials";
+import { readLabAccess } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
 import { NomadVariables } from "../systems/nomad/variables";
 import { createListReporter } from "../procedure/list-reporter";
@@ -39,16 +39,19 @@ export async function labDown(
   const inReverse: Steps =
     stacks && deployed.length > 0
       ? [
-          { title: "synth", run: () => synthesizeLab(selectorOf(env.name)) },
+          { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) },
           ...deployed.flatMap((stack): Steps => [
             ...(stack === "foundation"
-              ? [{ title: "Nomad's variables that were written at run time", run: () => removeVariables(env) }]
+              ? [{ title: "Nomad's variables that were written at run time", run: () => removeNomadVariables(env) }]
               : []),
             { title: `${stack}: destroy`, run: ({ report }) => terraform.destroy(stack, report) },
           ]),
         ]
       : [];
-  const steps = [...inReverse, { title: "containers, volumes, network, state", run: () => sweep(env, lab) }];
+  const steps = [
+    ...inReverse,
+    { title: "containers, volumes, network, state", run: () => removeLabResources(env, lab) },
+  ];
   const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
   try {
     return await runProcedure({ steps }, { reporter });
@@ -66,8 +69,8 @@ export async function labDown(
  * Deletes all Nomad variables. Terraform does not manage the cutover's ledger, and Nomad refuses to delete a namespace
  * that holds variables.
  */
-async function removeVariables(env: Environment): Promise<string> {
-  if (!labAccess(env).nomad) return "nothing to check";
+async function removeNomadVariables(env: Environment): Promise<string> {
+  if (!readLabAccess(env).nomad) return "nothing to check";
   const variables = new NomadVariables(connect(env).nomad("management"));
   const paths = await variables.list();
   for (const path of paths) await variables.remove(path);
@@ -78,7 +81,7 @@ async function removeVariables(env: Environment): Promise<string> {
  * Removes the lab's containers, volumes, network and local files by name, including leftovers of a crash that are in no
  * Terraform state.
  */
-async function sweep(env: Environment, lab: Lab): Promise<string> {
+async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
   const engine = new Engine();
   const prefix = containerName("");
   const containers = await engine.lines(["ps", "--all", "--filter", `name=^${prefix}`, "--format", "{{.Names}}"]);

@@ -1,7 +1,7 @@
 /** `gvfx lab exec`: runs a command on a machine, or in a job's container. */
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
-import { labAccess } from "../systems/lab/credentials";
+import { readLabAccess } from "../systems/lab/credentials";
 import { createActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { Engine } from "../systems/docker";
@@ -9,10 +9,10 @@ import { requireLab } from "../systems/connect";
 import { labMachines, type Machine } from "../systems/lab/machines";
 import { labClients } from "../systems/lab/clients";
 import type { NomadAllocation } from "../systems/nomad/client";
-import { chosen, jobNamed, runningTasks } from "../health/inside/tasks";
+import { selectTask, resolveJobName, runningTasks } from "../health/inside/tasks";
 import { declareExitCodes } from "../command/exit-codes";
 
-export interface ExecChoice {
+export interface ExecOptions {
   /** Node to use when the job runs on several. @default the first */
   readonly node?: string;
   /** Task to use when the job has several. @default the first */
@@ -34,30 +34,30 @@ export interface ExecDependencies extends CommandIo {
  * Returns the `docker` arguments that run a command in the named machine or job.
  * @throws Error when the name is unknown, or the job is not running
  */
-export function execArguments(
+export function dockerExecArguments(
   name: string,
   command: readonly string[],
-  { node, task, terminal }: ExecChoice,
+  { node, task, terminal }: ExecOptions,
   machines: readonly Machine[],
   allocations: readonly NomadAllocation[],
 ): string[] {
   const exec = ["exec", terminal ? "-it" : "-i"];
   const machine = machines.find((candidate) => candidate.name === name);
   if (machine) return [...exec, machine.container, ...command];
-  const job = jobNamed(name);
+  const job = resolveJobName(name);
   if (!job)
     throw new Error(
       `nothing in the lab is named ${name}; machines: ${machines.map((it) => it.name).join(", ")}; jobs are named gvfx-..., see: npm run gvfx -- lab status`,
     );
   const tasks = runningTasks(allocations, machines, job);
-  const fits = chosen(tasks, { node, task }, job, "npm run gvfx -- lab status");
+  const fits = selectTask(tasks, { node, task }, job, "npm run gvfx -- lab status");
   return [...exec, fits.node.container, "docker", ...exec, fits.container, ...command];
 }
 
 export function registerExec(lab: Command, environment: () => Environment, io: ExecDependencies = {}): void {
   const {
     engine = new Engine(),
-    allocations = allocationsOf,
+    allocations = listLabAllocations,
     terminal = process.stdin.isTTY && process.stdout.isTTY,
   } = io;
   const run = createActionFactory(environment, io);
@@ -79,17 +79,17 @@ export function registerExec(lab: Command, environment: () => Environment, io: E
           const section = requireLab(env);
           const machines = labMachines(env, section);
           const isMachine = machines.some((machine) => machine.name === name);
-          const running = isMachine || !jobNamed(name) ? [] : await allocations(env, section);
+          const running = isMachine || !resolveJobName(name) ? [] : await allocations(env, section);
           return engine.runInteractive(
-            execArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running),
+            dockerExecArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running),
           );
         },
       ),
     );
 }
 
-async function allocationsOf(env: Environment, lab: Lab): Promise<readonly NomadAllocation[]> {
-  const { nomad } = labClients(env, lab, labAccess(env));
+async function listLabAllocations(env: Environment, lab: Lab): Promise<readonly NomadAllocation[]> {
+  const { nomad } = labClients(env, lab, readLabAccess(env));
   if (!nomad) throw new Error("Nomad is not deployed, so no job runs; bring the lab up with: npm run lab");
   return nomad.allocations();
 }

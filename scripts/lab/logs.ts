@@ -4,14 +4,14 @@ import type { Environment, Lab } from "../../environments/schema";
 import { createActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { requireLab } from "../systems/connect";
-import { labAccess } from "../systems/lab/credentials";
+import { readLabAccess } from "../systems/lab/credentials";
 import { Engine } from "../systems/docker";
 import { labMachines, type Machine } from "../systems/lab/machines";
 import { labClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
-import { jobLogs } from "../health/inside/job-logs";
-import { LOG_UNITS, lineCount } from "../health/inside/options";
-import { jobNamed } from "../health/inside/tasks";
+import { printJobLogs } from "../health/inside/job-logs";
+import { LOG_UNITS, parseLineCount } from "../health/inside/options";
+import { resolveJobName } from "../health/inside/tasks";
 
 export type LogUnit = (typeof LOG_UNITS)[number];
 
@@ -37,13 +37,13 @@ export async function writeLogs(
   name: string,
   options: LogOptions,
   write: (text: string) => void,
-  { engine = new Engine(), nomad = nomadOf }: LogSources = {},
+  { engine = new Engine(), nomad = labNomadClient }: LogSources = {},
 ): Promise<void> {
   const lab = requireLab(env);
   const machines = labMachines(env, lab);
   const machine = machines.find((candidate) => candidate.name === name);
-  if (machine) return machineLogs(machine, options, engine, write);
-  const job = jobNamed(name);
+  if (machine) return writeMachineLogs(machine, options, engine, write);
+  const job = resolveJobName(name);
   if (!job)
     throw new Error(
       `nothing in the lab is named ${name}; machines: ${machines.map((it) => it.name).join(", ")}; jobs are named gvfx-..., see: npm run gvfx -- lab status`,
@@ -52,7 +52,7 @@ export async function writeLogs(
     throw new Error(`${job} is a job and has no units; --unit is for server-1, server-2 and the witness`);
   const client = nomad(env, lab);
   if (!client) throw new Error(`Nomad is not deployed, so ${job} has no logs; bring the lab up with: npm run lab`);
-  await jobLogs(job, options, {
+  await printJobLogs(job, options, {
     client,
     nodes: machines,
     write,
@@ -61,7 +61,7 @@ export async function writeLogs(
   });
 }
 
-async function machineLogs(
+async function writeMachineLogs(
   machine: Machine,
   { follow, tail, unit, signal }: LogOptions,
   engine: Engine,
@@ -84,8 +84,8 @@ async function machineLogs(
     );
 }
 
-function nomadOf(env: Environment, lab: Lab): NomadClient | undefined {
-  return labClients(env, lab, labAccess(env)).nomad;
+function labNomadClient(env: Environment, lab: Lab): NomadClient | undefined {
+  return labClients(env, lab, readLabAccess(env)).nomad;
 }
 
 export interface LogsDependencies extends CommandIo {
@@ -99,7 +99,7 @@ export function registerLogs(lab: Command, environment: () => Environment, io: L
     .description("show the logs of a machine or a job, including its last failed allocation")
     .argument("<machine|job>", "for example server-1, consul-2, gvfx-api")
     .option("-f, --follow", "follow new output", false)
-    .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(lineCount).default(100))
+    .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(parseLineCount).default(100))
     .addOption(new Option("--unit <unit>", "systemd unit on server-1, server-2 or the witness").choices(LOG_UNITS))
     .action(
       createActionFactory(environment, io, { interrupt: {} })(

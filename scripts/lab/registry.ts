@@ -12,7 +12,7 @@ import { containerName } from "../../constructs/lab/names";
 import type { Environment, Lab } from "../../environments/schema";
 import { readImageLock } from "../../environments/files";
 import { Duration } from "../../contracts/units";
-import { updateLock } from "../systems/image-lock";
+import { updateImageLock } from "../systems/image-lock";
 import { pollUntil } from "../command/poll";
 import { pushWithRetries } from "../deploy/images/push";
 import { Engine, EngineError } from "../systems/docker";
@@ -22,21 +22,21 @@ import { hasManifest, isRegistryUp } from "../systems/registry";
  * Number of polls while waiting for the registry or a node's Docker daemon: four minutes in total. The machines are
  * still being created, which takes over a minute on a slow host.
  */
-const ENGINE_TRIES = 480;
+const MAX_READINESS_POLLS = 480;
 /** Use a short timeout: a connection opened while the tailnet is assigning addresses hangs forever. */
 const TRANSPORT = { responseTimeout: Duration.seconds(2) };
-const TRY_INTERVAL_MS = 500;
+const READINESS_POLL_INTERVAL_MS = 500;
 
 /** Images that the Postgres and MinIO jobs need to start. */
-const FIRST_IMAGES: readonly ImageRole[] = ["postgres", "minio", "minioClient"];
+const STORAGE_IMAGES: readonly ImageRole[] = ["postgres", "minio", "minioClient"];
 /**
  * Images used by the data-plane stack, in the order needed. Includes the backend image, because the backup program runs
  * in it.
  */
-const DATA_PLANE_IMAGES: readonly ImageRole[] = [...FIRST_IMAGES, "convex", "backend", "restic"];
+const DATA_PLANE_IMAGES: readonly ImageRole[] = [...STORAGE_IMAGES, "convex", "backend", "restic"];
 
 /** Rewrites a repository to the registry's loopback port, which every Docker daemon accepts without TLS. */
-export function operatorRepository(repository: string, { host }: Environment["images"]["registry"], lab: Lab): string {
+export function loopbackRepository(repository: string, { host }: Environment["images"]["registry"], lab: Lab): string {
   const published = lab.published.find((port) => port.machine === "registry");
   if (!published)
     throw new Error(
@@ -74,7 +74,7 @@ export class LabRegistry {
    * Pulls the third-party images that the local Docker daemon lacks.
    * @throws Error that lists those that cannot be pulled, and how to get them
    */
-  async fetchSources(onLine: (line: string) => void): Promise<void> {
+  async pullMissingImages(onLine: (line: string) => void): Promise<void> {
     const { images, tailnet } = this.lab;
     const { consul, openbao, registry } = images;
     const missing: string[] = [];
@@ -94,8 +94,8 @@ export class LabRegistry {
    * Pushes the data-plane images, has the data node pull them, and waits for the ones that a deploy needs first. On a
    * busy machine, a deployment that waits for an image misses its healthy deadline.
    */
-  distributeFirst(onLine: (line: string) => void): Promise<string> {
-    return this.transfer(onLine, DATA_PLANE_IMAGES, [this.env.dataPlane.node], FIRST_IMAGES);
+  distributeDataPlaneImages(onLine: (line: string) => void): Promise<string> {
+    return this.transfer(onLine, DATA_PLANE_IMAGES, [this.env.dataPlane.node], STORAGE_IMAGES);
   }
 
   /** Pushes all images and waits until both nodes have them, so that no deploy or failover waits for a pull. */
@@ -114,7 +114,7 @@ export class LabRegistry {
    */
   async publish(tagOf: (role: ImageRole) => string, onLine: (line: string) => void): Promise<void> {
     await this.waitForRegistry();
-    for (const role of IMAGE_ROLES) await this.pushOne(role, UNPINNED_IMAGES[role], onLine, tagOf(role));
+    for (const role of IMAGE_ROLES) await this.pushImage(role, UNPINNED_IMAGES[role], onLine, tagOf(role));
   }
 
   /**
@@ -132,13 +132,13 @@ export class LabRegistry {
     const before = this.lock();
     const entries: [ImageRole, LockedImage][] = [];
     const pulls = nodes.map((name) => {
-      const engine = new NodeEngine(name, this.engine.inside(containerName(name)));
+      const engine = new NodeImagePuller(name, this.engine.inside(containerName(name)));
       return { engine, done: engine.ready() };
     });
     const needed: Promise<void>[] = [];
     // Push sequentially: shared layers are sent once, and the nodes have most images by the time the last is pushed.
     for (const role of roles) {
-      const image = await this.pushOne(role, before[role], onLine);
+      const image = await this.pushImage(role, before[role], onLine);
       entries.push([role, image]);
       for (const pull of pulls) {
         pull.done = pull.done.then(() => pull.engine.pull(imageReference(this.env.images[role], image), onLine));
@@ -147,12 +147,12 @@ export class LabRegistry {
         if (awaited.includes(role)) needed.push(pull.done);
       }
     }
-    updateLock(this.lockFile, new Map(entries));
+    updateImageLock(this.lockFile, new Map(entries));
     await Promise.all(needed);
     return `${entries.filter(([role, image]) => image !== before[role]).length} of ${roles.length} pushed`;
   }
 
-  private async pushOne(
+  private async pushImage(
     role: ImageRole,
     known: LockedImage,
     onLine: (line: string) => void,
@@ -164,7 +164,7 @@ export class LabRegistry {
       throw new Error(
         `the image ${source} (${role}) is not in the Docker daemon; build the lab's images with: node scripts/lab/images.mjs`,
       );
-    const repository = operatorRepository(this.env.images[role], this.env.images.registry, this.lab);
+    const repository = loopbackRepository(this.env.images[role], this.env.images.registry, this.lab);
     const named = `${source} ${id}`;
     if (known.digest && known.source === named && (await hasManifest(repository, known.digest, TRANSPORT)))
       return known;
@@ -186,12 +186,12 @@ export class LabRegistry {
 
   /** Waits until the registry responds. @throws Error on timeout */
   private async waitForRegistry(): Promise<void> {
-    const [host] = operatorRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
+    const [host] = loopbackRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
       "/",
     );
     const isUp = await pollUntil(() => isRegistryUp(host, TRANSPORT), Boolean, {
-      ms: ENGINE_TRIES * TRY_INTERVAL_MS,
-      everyMs: TRY_INTERVAL_MS,
+      ms: MAX_READINESS_POLLS * READINESS_POLL_INTERVAL_MS,
+      everyMs: READINESS_POLL_INTERVAL_MS,
     });
     if (!isUp)
       throw new Error(
@@ -201,7 +201,7 @@ export class LabRegistry {
 }
 
 /** The Docker daemon inside a lab node. */
-class NodeEngine {
+class NodeImagePuller {
   private present: ReadonlySet<string> = new Set();
 
   constructor(
@@ -216,12 +216,12 @@ class NodeEngine {
         await this.engine.text(["info"]);
         break;
       } catch (error) {
-        if (tries >= ENGINE_TRIES || !(error instanceof EngineError))
+        if (tries >= MAX_READINESS_POLLS || !(error instanceof EngineError))
           throw new Error(
             `the Docker daemon on ${this.node} does not respond, so the node cannot run tasks.\nFix: check its log: npm run gvfx -- lab logs ${this.node} --unit docker`,
             { cause: error },
           );
-        await new Promise((done) => setTimeout(done, TRY_INTERVAL_MS));
+        await new Promise((done) => setTimeout(done, READINESS_POLL_INTERVAL_MS));
       }
     }
     this.present = new Set(await this.engine.lines(["images", "--digests", "--format", "{{.Repository}}@{{.Digest}}"]));

@@ -5,7 +5,7 @@
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 import { UnexpectedResponse } from "../systems/http";
-import { derivationOf, generatedValue } from "../keys/secrets/values";
+import { requireDerivation, generateSecretValue } from "../keys/secrets/values";
 import type { Endpoint } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
 import type { SecretStore } from "../systems/secret-store";
@@ -17,7 +17,7 @@ import { ConsulClient } from "../systems/consul/client";
  * Secrets that are optional for the app but required by the test doubles: the exchange needs a key and a signature, and
  * the alert sink a token.
  */
-const ASKED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
+const SECRETS_REQUIRED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
 
 const SNAPSHOT_TOKEN = SECRETS.find(({ field }) => field === "CONSUL_SNAPSHOT_TOKEN")!;
 
@@ -25,7 +25,7 @@ const SNAPSHOT_TOKEN = SECRETS.find(({ field }) => field === "CONSUL_SNAPSHOT_TO
  * Generates a value for every secret that the lab's jobs require, grouped by path.
  * @param known values to use instead of generated ones, by field
  */
-export function labSecrets(
+export function generateLabSecrets(
   env: Environment,
   known: Readonly<Record<string, string>> = {},
 ): ReadonlyMap<string, Readonly<Record<string, string>>> {
@@ -34,20 +34,20 @@ export function labSecrets(
   const wanted = SECRETS.filter(
     (secret) =>
       secret.readers.length > 0 &&
-      (secret.required || ASKED_BY_DOUBLES.has(secret.field) || Object.hasOwn(known, secret.field)),
+      (secret.required || SECRETS_REQUIRED_BY_DOUBLES.has(secret.field) || Object.hasOwn(known, secret.field)),
   );
   for (const secret of SECRETS) if (secret.readers.length > 0) paths.set(secret.path, paths.get(secret.path) ?? {});
   // Compute derived secrets last, because they depend on the others.
   for (const secret of [...wanted].sort((a, b) => Number(a.origin === "derived") - Number(b.origin === "derived"))) {
-    values[secret.field] = known[secret.field] ?? valueOf(secret, env, values);
+    values[secret.field] = known[secret.field] ?? createLabSecretValue(secret, env, values);
     paths.get(secret.path)![secret.field] = values[secret.field];
   }
   return paths;
 }
 
-function valueOf(secret: Secret, env: Environment, made: Readonly<Record<string, string>>): string {
+function createLabSecretValue(secret: Secret, env: Environment, made: Readonly<Record<string, string>>): string {
   // Secrets that an operator normally supplies are generated too: the test doubles accept any value.
-  return secret.origin === "derived" ? derivationOf(secret).make(env, made) : generatedValue(secret.field);
+  return secret.origin === "derived" ? requireDerivation(secret).make(env, made) : generateSecretValue(secret.field);
 }
 
 export class LabSecrets {
@@ -80,9 +80,9 @@ export class LabSecrets {
       this.env.dataPlane.backup.clusterSnapshots.consul.permitted &&
       !(await this.read(SNAPSHOT_TOKEN.path))
     )
-      known[SNAPSHOT_TOKEN.field] = await snapshotToken(this.consul);
+      known[SNAPSHOT_TOKEN.field] = await createSnapshotToken(this.consul);
     let written = 0;
-    for (const [path, data] of labSecrets(this.env, known)) {
+    for (const [path, data] of generateLabSecrets(this.env, known)) {
       if (await this.store.read(path)) continue;
       await this.store.write(path, data, undefined);
       written++;
@@ -93,7 +93,7 @@ export class LabSecrets {
   /** Returns all secret values, so that output can be searched for leaks. */
   async values(): Promise<string[]> {
     const all: string[] = [];
-    for (const path of labSecrets(this.env).keys()) all.push(...Object.values((await this.read(path)) ?? {}));
+    for (const path of generateLabSecrets(this.env).keys()) all.push(...Object.values((await this.read(path)) ?? {}));
     return all;
   }
 
@@ -105,7 +105,7 @@ export class LabSecrets {
 }
 
 /** Creates the Consul token that the backup job uses to take snapshots. */
-async function snapshotToken({ address, token, caPem }: Endpoint): Promise<string> {
+async function createSnapshotToken({ address, token, caPem }: Endpoint): Promise<string> {
   const consul = new ConsulClient(address, { ca: caPem }, token);
   return consul.createToken("gvfx-backup: snapshots of Consul", "global-management").catch((error: unknown) => {
     if (!(error instanceof UnexpectedResponse)) throw error;

@@ -1,7 +1,7 @@
 /** Lists and synthesizes the lab's Terraform stacks. */
 import { join } from "node:path";
 import { STACK_IDS } from "../../contracts/stacks";
-import { loadEnvironment, selectorOf } from "../../environments/load";
+import { loadEnvironment, environmentSelector } from "../../environments/load";
 import { outputFolder } from "../../environments/output";
 import { run } from "../systems/run";
 
@@ -9,16 +9,16 @@ export const OUTPUT_FOLDER = outputFolder("lab");
 /** The lab's stacks in dependency order. */
 export const LAB_STACKS = ["lab", ...STACK_IDS] as const;
 
-const LOGS = ".gvfx/lab/logs";
+const LOG_FOLDER = ".gvfx/lab/logs";
 
 /**
  * Synthesizes the five stacks with the lock file's current image digests.
  * @param environment value for GVFX_ENV.
  * @default the lab environment that this process loaded
  */
-export async function synthesizeLab(environment = selectorOf("lab")): Promise<void> {
+export async function synthesizeLab(environment = environmentSelector("lab")): Promise<void> {
   await run(process.execPath, ["scripts/synth.cjs"], {
     env: { GVFX_ENV: environment, CDKTF_OUTDIR: outputFolder(loadEnvironment(environment).name) },
-    log: join(LOGS, "synth.log"),
+    log: join(LOG_FOLDER, "synth.log"),
   });
 }

@@ -3,14 +3,20 @@
  * run does only the remaining work.
  */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
-import { selectorOf } from "../../environments/load";
+import { environmentSelector } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
-import { labAccess, stackOutputs } from "../systems/lab/credentials";
-import { appSources, buildAppImages, builtImages, installStartScript, type AppSource } from "./app-source";
+import { readLabAccess, readStackOutputs } from "../systems/lab/credentials";
+import {
+  sourceImagesByRole,
+  buildAppImages,
+  checkoutImageNames,
+  installStartScript,
+  type AppSource,
+} from "./app-source";
 import { UNPINNED_IMAGES, type ImageRole } from "../../contracts/images";
 import { tagToPin } from "../deploy/first/pin-images";
-import { startForeignWork } from "./existing";
+import { seedExistingCluster } from "./existing-cluster";
 import { LabRegistry } from "./registry";
 import { convexCli } from "../systems/convex/cli";
 import { convexAccess } from "../systems/convex/access";
@@ -26,10 +32,10 @@ import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
 import { terraformBinary } from "../systems/terraform/binary";
 import { Terraform, type AnyStackId } from "../systems/terraform/terraform";
-import { giveWorkerOnce } from "./worker-owner";
-import { leaseAccess, leaseCommands } from "../worker/lease-access";
+import { handOverWorkerOnce } from "./worker-owner";
+import { leaseAccess, leaseCommandHints } from "../worker/lease-access";
 import type { Side } from "../systems/sides";
-import { connectToLegacyHost, unleasedWorkers } from "../systems/legacy/connect";
+import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
 import { openClaims } from "../procedure/open-claims";
 
 export interface UpOptions {
@@ -53,8 +59,8 @@ export async function labUp(
   lab: Lab,
   { appSource, owner, terminal, write }: UpOptions,
 ): Promise<StepTiming[]> {
-  keepPrivate(env);
-  const registry = new LabRegistry(env, lab, appSources(lab, appSource));
+  restrictStateFolder(env);
+  const registry = new LabRegistry(env, lab, sourceImagesByRole(lab, appSource));
   const terraform = new Terraform(env);
   const deploy = (stack: AnyStackId, title: string): Step => ({
     title: `${stack}: ${title}`,
@@ -62,16 +68,16 @@ export async function labUp(
   });
 
   const prepare: Steps = [
-    { title: "Docker and tools", run: () => checkMachine(env, lab) },
+    { title: "Docker and tools", run: () => checkLabPrerequisites(env, lab) },
     {
       title: "images of the lab",
       run: async ({ report }) =>
-        void (await run(process.execPath, ["scripts/lab/images.mjs", ...ownImages(lab)], {
+        void (await run(process.execPath, ["scripts/lab/images.mjs", ...locallyBuiltImageNames(lab)], {
           onLine: report,
           log: ".gvfx/lab/logs/images.log",
         })),
     },
-    ...(appSource && builtImages(appSource).length > 0
+    ...(appSource && checkoutImageNames(appSource).length > 0
       ? [
           {
             title: `images of the app at ${appSource.checkout}`,
@@ -79,11 +85,11 @@ export async function labUp(
           },
         ]
       : []),
-    { title: "official images", run: ({ report }) => registry.fetchSources(report) },
+    { title: "official images", run: ({ report }) => registry.pullMissingImages(report) },
   ];
   const firstImages: Step = {
     title: `images of the data plane to the registry, the first to ${env.dataPlane.node}`,
-    run: ({ report }) => registry.distributeFirst(report),
+    run: ({ report }) => registry.distributeDataPlaneImages(report),
   };
   const allImages: Step = {
     title: "images of the app to the registry, all to both nodes",
@@ -97,7 +103,8 @@ export async function labUp(
     deploy("foundation", "agents, TLS, ACLs, identities"),
     {
       title: "secrets in OpenBao",
-      run: async () => `${await new LabSecrets(env, labAccess(env).vault, labAccess(env).consul).fill()} paths written`,
+      run: async () =>
+        `${await new LabSecrets(env, readLabAccess(env).vault, readLabAccess(env).consul).fill()} paths written`,
     },
   ];
   const functions: readonly Step[] = appSource?.convex
@@ -113,14 +120,14 @@ export async function labUp(
       ]
     : [];
   // Each stack is synthesized when the digests of its images are known.
-  const synth = { title: "synth", run: () => synthesizeLab(selectorOf(env.name)) };
+  const synth = { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) };
   const tagOf = (role: ImageRole): string => tagToPin(role, UNPINNED_IMAGES);
   const existing: Steps = [
     deploy("lab", "network, machines with Consul and Nomad, registry"),
     { title: "all images to the registry", run: ({ report }) => registry.publish(tagOf, report) },
     {
       title: "the operator's own jobs",
-      run: () => startForeignWork(env, labAccess(env).consul.token, `${env.images.haproxy}:${tagOf("haproxy")}`),
+      run: () => seedExistingCluster(env, readLabAccess(env).consul.token, `${env.images.haproxy}:${tagOf("haproxy")}`),
     },
   ];
   const dataPlane = [deploy("data-plane", "Postgres, MinIO, Convex"), ...functions];
@@ -143,12 +150,13 @@ export async function labUp(
       run: ({ report }) => {
         const connection = connect(env, {});
         const { sources } = leaseAccess(connection);
-        return giveWorkerOnce(sources, {
+        return handOverWorkerOnce(sources, {
           choice: owner,
-          commands: leaseCommands(env),
+          commands: leaseCommandHints(env),
           claim: () => openClaims(connection, report).take("give-nomad"),
           stopLegacy: async () => {
-            if ((await unleasedWorkers(connection)).length > 0) await connectToLegacyHost(connection).stop("worker");
+            if ((await findWorkersWithoutLease(connection)).length > 0)
+              await connectToLegacyHost(connection).stop("worker");
           },
           say: report,
         });
@@ -164,7 +172,7 @@ export async function labUp(
 }
 
 /** Returns the names of the lab images that are built from this repository. */
-function ownImages({ images, sources, tailnet }: Lab): string[] {
+function locallyBuiltImageNames({ images, sources, tailnet }: Lab): string[] {
   const all = [...Object.values(images), ...Object.values(sources), ...(tailnet ? [tailnet.control] : [])];
   return [...new Set(all.flatMap((image) => /^gvfx-lab\/([\w-]+):lab$/.exec(image)?.[1] ?? []))];
 }
@@ -173,15 +181,15 @@ function ownImages({ images, sources, tailnet }: Lab): string[] {
  * Restricts the state folder to its owner. The states hold every secret of the lab, and Terraform writes them
  * world-readable.
  */
-function keepPrivate({ backend }: Environment): void {
+function restrictStateFolder({ backend }: Environment): void {
   if (backend.kind !== "local") return;
   mkdirSync(backend.folder, { recursive: true });
   chmodSync(backend.folder, 0o700);
 }
 
 /** Checks for Docker, Terraform and ssh, and for a conflicting lab. @throws Error that lists every problem found */
-async function checkMachine(env: Environment, lab: Lab): Promise<void> {
-  const answers = async (program: string, ...args: string[]): Promise<string | undefined> =>
+async function checkLabPrerequisites(env: Environment, lab: Lab): Promise<void> {
+  const findRunError = async (program: string, ...args: string[]): Promise<string | undefined> =>
     run(program, args).then(
       () => undefined,
       (error: Error) => error.message,
@@ -192,14 +200,14 @@ async function checkMachine(env: Environment, lab: Lab): Promise<void> {
       () => undefined,
       (error: Error) => error.message,
     ),
-    answers(terraformBinary(), "version"),
-    answers("ssh", "-V"),
+    findRunError(terraformBinary(), "version"),
+    findRunError("ssh", "-V"),
   ]);
   const foreign =
-    docker || stackOutputs(env, "lab")
+    docker || readStackOutputs(env, "lab")
       ? []
       : await engine.lines(["ps", "--all", "--filter", `name=^${containerName("")}`, "--format", "{{.Names}}"]);
-  const other = docker ? undefined : await otherNetwork(engine, lab);
+  const other = docker ? undefined : await findConflictingSubnet(engine, lab);
   const missing = [
     ...(other
       ? [
@@ -222,16 +230,16 @@ async function checkMachine(env: Environment, lab: Lab): Promise<void> {
 }
 
 /** Returns the subnet of an existing lab network if it differs from the environment's. */
-async function otherNetwork(engine: Engine, { network }: Lab): Promise<string | undefined> {
+async function findConflictingSubnet(engine: Engine, { network }: Lab): Promise<string | undefined> {
   const subnet = "{{(index .IPAM.Config 0).Subnet}}";
   const { status, output } = await engine.call(["network", "inspect", "--format", subnet, network.name]);
   return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
 }
 
 /** Formats a table of which lab components are real and which are test doubles. */
-export function partsTable(lab: Lab, appSource?: AppSource): string {
+export function formatComponentsTable(lab: Lab, appSource?: AppSource): string {
   const real = appSource
-    ? builtImages(appSource).flatMap((image) => (image === "backend" ? ["api", "worker"] : [image]))
+    ? checkoutImageNames(appSource).flatMap((image) => (image === "backend" ? ["api", "worker"] : [image]))
     : [];
   const doubles = ["api", "frontend", "rl-service", "worker"].filter((service) => !real.includes(service));
   const rows: readonly (readonly [string, string])[] = [
@@ -273,7 +281,7 @@ export function partsTable(lab: Lab, appSource?: AppSource): string {
 }
 
 /** Formats the URLs of the lab's frontend, API and cluster services. */
-export function entrances(env: Environment, lab: Lab): string {
+export function formatLabUrls(env: Environment, lab: Lab): string {
   const on = (machine: string, port: number): string => {
     const entry = lab.published.find((p) => p.machine === machine && p.port === port);
     return entry ? `127.0.0.1:${entry.on}` : "not published";

@@ -7,15 +7,15 @@
 import { ProblemError } from "../../contracts/problem";
 import type { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
-import { workerOf, type Commands } from "../worker/assess";
+import { workerLabel, type LeaseCommandHints } from "../worker/assess";
 import { formatElapsed } from "../command/format";
-import { giveWorker, type GiveOptions } from "../worker/give";
+import { handOverWorker, type HandoverOptions } from "../worker/handover";
 import type { LeaseSources, OwnerKey } from "../worker/sources";
 import type { Side } from "../systems/sides";
-import { textGiven } from "../worker/text";
+import { formatHandoverResult } from "../worker/text";
 
-export interface OwnerStepOptions extends Pick<GiveOptions, "now" | "wait" | "say" | "claim"> {
-  readonly commands: Commands;
+export interface OwnerStepOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {
+  readonly commands: LeaseCommandHints;
   /**
    * Value of `--owner`: "nomad" always hands the worker to Nomad, "legacy" keeps the current owner.
    * @default hand over on the first run only
@@ -35,7 +35,7 @@ export interface OwnerStepOptions extends Pick<GiveOptions, "now" | "wait" | "sa
  * @returns a summary for the step's progress line
  * @throws Error when Nomad owns the worker and it does not start in time
  */
-export async function giveWorkerOnce(
+export async function handOverWorkerOnce(
   sources: LeaseSources,
   { choice, commands, stopLegacy, ...options }: OwnerStepOptions,
 ): Promise<string> {
@@ -46,14 +46,14 @@ export async function giveWorkerOnce(
       { key: sources.keys.owner },
       `the key ${sources.keys.owner} does not exist although the cutover stack is deployed, so nobody may run the worker; deploy it again: ${commands.deploy}`,
     );
-  if (!giveable(owner, choice))
+  if (!shouldHandOverToNomad(owner, choice))
     return (
       `left with ${owner.value}: ${choice === "legacy" ? "--owner legacy" : "the owner was changed after the lab was created"}; ` +
       `Nomad's worker ${owner.value === "nomad" ? "runs" : "stands by"}. ` +
       `${owner.value === "nomad" ? `To hand it over: ${commands.give("legacy")}` : `To give it: ${commands.give("nomad", { legacyWorkerStopped: true })}`}`
     );
   await stopLegacy();
-  const given = giveWorker(sources, "nomad", { commands, legacyWorkerStopped: true, ...options });
+  const given = handOverWorker(sources, "nomad", { commands, legacyWorkerStopped: true, ...options });
   const result = await given.catch((error: unknown) => {
     if (error instanceof UserError && choice === undefined) return error;
     throw error;
@@ -62,12 +62,12 @@ export async function giveWorkerOnce(
   if (result.outcome === "already") return "nomad has it already";
   if (result.outcome === "given")
     return result.changed
-      ? `${result.from} -> nomad; ${workerOf("nomad")} runs after ${formatElapsed(result.tookMs)}`
-      : `nomad has it already; ${workerOf("nomad")} runs after ${formatElapsed(result.tookMs)}`;
-  throw new Error(textGiven(result, "nomad", commands));
+      ? `${result.from} -> nomad; ${workerLabel("nomad")} runs after ${formatElapsed(result.tookMs)}`
+      : `nomad has it already; ${workerLabel("nomad")} runs after ${formatElapsed(result.tookMs)}`;
+  throw new Error(formatHandoverResult(result, "nomad", commands));
 }
 
-function giveable(owner: OwnerKey, choice: Side | undefined): boolean {
+function shouldHandOverToNomad(owner: OwnerKey, choice: Side | undefined): boolean {
   if (choice !== undefined) return choice === "nomad";
   return owner.value === "nomad" || (owner.value === "legacy" && owner.untouched);
 }

@@ -3,13 +3,13 @@ import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { setImpliedClaimReader } from "../procedure/open-claims";
 import { cutoverCommand } from "./cutover/command";
-import { cutoverClaim } from "./cutover/half-done";
+import { readImpliedCutoverClaim } from "./cutover/half-done";
 import { moveCommands } from "./data-move/command";
 import { renderMigrationRunbooks } from "./runbooks";
 
 export const migration = {
   commands(environment: () => Environment): Command[] {
-    setImpliedClaimReader(cutoverClaim);
+    setImpliedClaimReader(readImpliedCutoverClaim);
     return [cutoverCommand(environment)];
   },
   dataCommands: moveCommands,

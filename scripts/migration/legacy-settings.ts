@@ -2,14 +2,14 @@
 import { ENV_CONTRACT, entriesFor } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { decoded } from "../../contracts/text-file";
-import { readDotenv, variablesIn } from "../keys/secrets/dotenv";
+import { parseDotenv, dotenvVariables } from "../keys/secrets/dotenv";
 import type { Variables } from "../systems/legacy/settings/compare";
 import type { LegacyHost } from "../systems/legacy/types";
 
 type FileReader = Pick<LegacyHost, "readFile" | "envValues">;
 
 /** The env files that Next.js reads in every mode, highest precedence first. */
-const FRONTEND_FILES = ["frontend/.env.local", "frontend/.env"];
+const FRONTEND_ENV_FILES = ["frontend/.env.local", "frontend/.env"];
 
 /**
  * Returns the merged variables of legacy's backend and frontend env files.
@@ -17,14 +17,14 @@ const FRONTEND_FILES = ["frontend/.env.local", "frontend/.env"];
  * @throws Error if a file cannot be read, or no backend file sets a variable
  */
 export async function readLegacySettings(host: FileReader, envFiles: readonly string[]): Promise<Variables> {
-  const backend = await readFiles(host, envFiles);
+  const backend = await readEnvFiles(host, envFiles);
   if (Object.keys(backend).length === 0)
     throw new ProblemError(
       "legacy-settings-missing",
       { envFiles },
       `none of ${envFiles.join(", ")} in the legacy checkout sets a variable`,
     );
-  const frontend = Object.entries(await readFiles(host, FRONTEND_FILES));
+  const frontend = Object.entries(await readEnvFiles(host, FRONTEND_ENV_FILES));
   const isFrontendKey = (key: string): boolean => entriesFor("frontend").some((entry) => entry.key === key);
   const isKnown = (key: string): boolean => ENV_CONTRACT.some((entry) => entry.key === key);
   return { ...backend, ...Object.fromEntries(frontend.filter(([key]) => isFrontendKey(key) || !isKnown(key))) };
@@ -34,9 +34,9 @@ export async function readLegacySettings(host: FileReader, envFiles: readonly st
  * Reads and merges env files sequentially: sshd drops connections when too many start at once, and a preflight opens
  * others in parallel.
  */
-async function readFiles(host: FileReader, paths: readonly string[]): Promise<Variables> {
+async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise<Variables> {
   let variables: Variables = {};
-  for (const path of paths) variables = { ...(await readVariables(host, path)), ...variables };
+  for (const path of paths) variables = { ...(await readEnvFile(host, path)), ...variables };
   return variables;
 }
 
@@ -44,10 +44,10 @@ async function readFiles(host: FileReader, paths: readonly string[]): Promise<Va
  * Reads one env file with both a shell and a dotenv parser. The shell's values win, because the app's scripts source
  * the file. The parser adds unknown keys, and lines that only Bun reads.
  */
-async function readVariables(host: FileReader, path: string): Promise<Variables> {
+async function readEnvFile(host: FileReader, path: string): Promise<Variables> {
   const file = await host.readFile(path);
   if (!file) return {};
-  const parsed = variablesIn(readDotenv(decoded(Buffer.from(file.text, "latin1"))));
+  const parsed = dotenvVariables(parseDotenv(decoded(Buffer.from(file.text, "latin1"))));
   // NUL bytes indicate UTF-16, which a shell cannot source.
   if (file.text.includes("\0")) return parsed;
   const sourced = await host.envValues(path, [...new Set(ENV_CONTRACT.map(({ key }) => key))]);

@@ -2,11 +2,11 @@
 import type { Environment } from "../../environments/schema";
 import { cutoverSettings } from "./cutover/settings";
 import { cutoverSteps } from "./cutover/steps/all";
-import { TRIGGER_SENTENCES } from "./cutover/triggers";
-import { BUDGET_TEXT, FAILOVER_BUDGET } from "./cutover/watch-progress";
+import { TRIGGER_DESCRIPTIONS } from "./cutover/triggers";
+import { FAILOVER_BUDGET_TEXT, FAILOVER_BUDGET } from "./cutover/watch-progress";
 import { moveSettings } from "./data-move/settings";
-import { dataMovePage } from "./data-move/runbook";
-import { FOOTER, renderStep, RUNBOOKS, type Page } from "../build/runbooks/pages";
+import { renderDataMoveRunbook } from "./data-move/runbook";
+import { FOOTER, renderStep, RUNBOOKS_FOLDER, type Page } from "../build/runbooks/pages";
 
 /**
  * Renders the data move, cutover and rollback runbooks.
@@ -14,13 +14,13 @@ import { FOOTER, renderStep, RUNBOOKS, type Page } from "../build/runbooks/pages
  */
 export function renderMigrationRunbooks(env: Environment): Page[] {
   return [
-    { file: `${RUNBOOKS}/data-move.md`, text: dataMovePage(moveSettings(env)) },
-    { file: `${RUNBOOKS}/cutover.md`, text: cutoverPage(env) },
-    { file: `${RUNBOOKS}/roll-back.md`, text: rollBackPage(env) },
+    { file: `${RUNBOOKS_FOLDER}/data-move.md`, text: renderDataMoveRunbook(moveSettings(env)) },
+    { file: `${RUNBOOKS_FOLDER}/cutover.md`, text: renderCutoverRunbook(env) },
+    { file: `${RUNBOOKS_FOLDER}/roll-back.md`, text: renderRollbackRunbook(env) },
   ];
 }
 
-function cutoverPage(env: Environment): string {
+function renderCutoverRunbook(env: Environment): string {
   const settings = cutoverSettings(env);
   const { plan, run, status, lease } = settings.commands;
   return [
@@ -53,7 +53,7 @@ function cutoverPage(env: Environment): string {
     "",
     "Each step is a gate with the verdict pass, fail or inconclusive, and the run continues only on pass.",
     'Where a step allows it, `--accept step="reason"` overrides an inconclusive verdict and records the reason.',
-    ...texts(cutoverSteps(settings).order.forward, settings),
+    ...renderStepSections(cutoverSteps(settings).order.forward, settings),
     "",
     "## Verification",
     "",
@@ -67,9 +67,9 @@ function cutoverPage(env: Environment): string {
     "",
     "| event | effect |",
     "|---|---|",
-    `| no worker, stale data, or no verdict on them, within the failover budget (${BUDGET_TEXT}) | the watch pauses |`,
+    `| no worker, stale data, or no verdict on them, within the failover budget (${FAILOVER_BUDGET_TEXT}) | the watch pauses |`,
     "| the budget is exceeded, or a trigger fails | the command stops; the watch restarts from the recovery |",
-    `| a trigger is inconclusive, as it is just after the traffic switch | the watch pauses; the command stops after ${settings.triggersJudgedWithin} |`,
+    `| a trigger is inconclusive, as it is just after the traffic switch | the watch pauses; the command stops after ${settings.triggerVerdictTimeout} |`,
     `| the guardian is down | the watch pauses ${FAILOVER_BUDGET} after its last entry, and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
     "| the guardian is too old to record the worker's state | the command stops; the watch restarts when the cutover stack is deployed |",
     "",
@@ -90,13 +90,13 @@ function cutoverPage(env: Environment): string {
     "|---|---|---|---|---|---|",
     ...Object.entries(env.cutover.rollback).map(
       ([name, { threshold, window, minimumSamples, missingData }]) =>
-        `| \`${name}\` | ${TRIGGER_SENTENCES[name as keyof typeof TRIGGER_SENTENCES]} | ${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
+        `| \`${name}\` | ${TRIGGER_DESCRIPTIONS[name as keyof typeof TRIGGER_DESCRIPTIONS]} | ${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
     ),
     ...FOOTER,
   ].join("\n");
 }
 
-function rollBackPage(env: Environment): string {
+function renderRollbackRunbook(env: Environment): string {
   const settings = cutoverSettings(env);
   const { rollBack, status } = settings.commands;
   return [
@@ -120,7 +120,7 @@ function rollBackPage(env: Environment): string {
     "",
     "Nomad's worker stops before legacy's starts. Every step is idempotent: run the command again to resume.",
     "Both sides share one Convex, so a rollback loses no data. With `--data`, **writes since the data move survive only in a file**.",
-    ...texts(cutoverSteps(settings).order["roll-back"], settings),
+    ...renderStepSections(cutoverSteps(settings).order["roll-back"], settings),
     "",
     "## Verification",
     "",
@@ -129,7 +129,10 @@ function rollBackPage(env: Environment): string {
   ].join("\n");
 }
 
-function texts(ids: readonly { readonly id: string }[], settings: ReturnType<typeof cutoverSettings>): string[] {
+function renderStepSections(
+  ids: readonly { readonly id: string }[],
+  settings: ReturnType<typeof cutoverSettings>,
+): string[] {
   const { all } = cutoverSteps(settings);
   return ids.flatMap(({ id }, index) => {
     const { kind, acceptable, ...text } = all.find((step) => step.id === id)!;

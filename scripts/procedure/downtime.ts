@@ -8,9 +8,9 @@ import { Duration } from "../../contracts/units";
  */
 export const RESTART_DOWNTIME = Duration.minutes(3);
 
-const SINGLETONS: readonly string[] = [JOBS.worker, JOBS.postgres, JOBS.objectstore, JOBS.convex];
+const SINGLE_REPLICA_JOBS: readonly string[] = [JOBS.worker, JOBS.postgres, JOBS.objectstore, JOBS.convex];
 
 /** Returns whether restarting a job causes downtime. The worker and the data plane have no second replica. */
 export function needsDowntime(job: string): boolean {
-  return SINGLETONS.includes(job);
+  return SINGLE_REPLICA_JOBS.includes(job);
 }

@@ -4,9 +4,9 @@ import { dirname } from "node:path";
 import { parseJson } from "../command/json";
 
 export class JsonLinesFile<Entry> {
-  private readonly known: Entry[];
+  private readonly cachedEntries: Entry[];
   /** Byte offset of an incomplete last line, or undefined if there is none. */
-  private torn: number | undefined;
+  private incompleteLineOffset: number | undefined;
 
   /**
    * Loads the file's existing entries.
@@ -21,28 +21,29 @@ export class JsonLinesFile<Entry> {
     const text = existsSync(path) ? readFileSync(path, "utf8") : "";
     // A last line without a newline is from an interrupted write, such as a power loss. Nothing depends on it yet, so
     // it is ignored.
-    const whole = text.slice(0, text.lastIndexOf("\n") + 1);
-    if (whole.length < text.length) this.torn = Buffer.byteLength(whole);
-    this.known = whole
+    const completeLines = text.slice(0, text.lastIndexOf("\n") + 1);
+    if (completeLines.length < text.length) this.incompleteLineOffset = Buffer.byteLength(completeLines);
+    this.cachedEntries = completeLines
       .split("\n")
       .filter(Boolean)
       .flatMap((line, index) => read(parseJson(line), index + 1) ?? []);
   }
 
   entries(): readonly Entry[] {
-    return this.known;
+    return this.cachedEntries;
   }
 
   /** Appends an entry, and returns once it is flushed to disk. */
   append(entry: Entry): void {
     // Truncate an incomplete line here rather than on load: a reader holds no lock, and must not change the file.
-    if (this.torn !== undefined) this.onDisk("r+", (file) => ftruncateSync(file, this.torn));
-    this.torn = undefined;
-    this.onDisk("a", (file) => writeSync(file, `${JSON.stringify(entry)}\n`));
-    this.known.push(entry);
+    if (this.incompleteLineOffset !== undefined)
+      this.writeAndSync("r+", (file) => ftruncateSync(file, this.incompleteLineOffset));
+    this.incompleteLineOffset = undefined;
+    this.writeAndSync("a", (file) => writeSync(file, `${JSON.stringify(entry)}\n`));
+    this.cachedEntries.push(entry);
   }
 
-  private onDisk(flags: string, write: (file: number) => void): void {
+  private writeAndSync(flags: string, write: (file: number) => void): void {
     const file = openSync(this.path, flags, 0o600);
     try {
       write(file);

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
 /** Returns whether a process with this PID exists, even if it belongs to another user. */
-export function isAlive(pid: number): boolean {
+export function isProcessAlive(pid: number): boolean {
   if (!Number.isInteger(pid) || pid <= 0) return false;
   try {
     process.kill(pid, 0);
@@ -19,7 +19,7 @@ export function isAlive(pid: number): boolean {
  * @param busy returns the error message to use if a running process holds the lock
  * @returns a function that releases the lock
  */
-export function lockFile(path: string, busy: (pid: number) => string): () => void {
+export function acquireLockFile(path: string, busy: (pid: number) => string): () => void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   for (;;) {
     try {
@@ -28,7 +28,7 @@ export function lockFile(path: string, busy: (pid: number) => string): () => voi
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
       const pid = Number.parseInt(readFileSync(path, "utf8"), 10);
-      if (isAlive(pid)) throw new Error(busy(pid), { cause: error });
+      if (isProcessAlive(pid)) throw new Error(busy(pid), { cause: error });
       rmSync(path, { force: true });
     }
   }

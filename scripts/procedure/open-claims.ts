@@ -4,7 +4,7 @@ import { Option } from "commander";
 import { kvPaths } from "../../contracts/kv";
 import type { CommandContext } from "../systems/command-context";
 import { UserError } from "../command/errors";
-import { gvfxFor } from "../command/invocation";
+import { gvfxInvocation } from "../command/invocation";
 import { promptLine } from "../command/terminal";
 import { ConsulCluster } from "../systems/consul/cluster";
 import type { Connection } from "../systems/connection";
@@ -13,7 +13,7 @@ import { withLocks, type ActiveClaim } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 /** Returns the Consul token to use once the command has revoked the token that it started with. */
-type NewToken = () => string | undefined;
+type ReplacementTokenSource = () => string | undefined;
 let readImpliedClaim: ClaimReader | undefined;
 
 /**
@@ -40,18 +40,22 @@ export function openClaims(connection: Connection, say?: (line: string) => void)
  * Returns a client for only the claims stored in Consul. It skips the cutover's ledger, which needs Nomad and can only
  * add a suspended claim.
  */
-export function openStoredClaims(connection: Connection, say?: (line: string) => void, newToken?: NewToken): Claims {
+export function openStoredClaims(
+  connection: Connection,
+  say?: (line: string) => void,
+  newToken?: ReplacementTokenSource,
+): Claims {
   return new Claims({ ...createOptions(connection, newToken), say });
 }
 
-function createOptions(connection: Connection, newToken?: NewToken): ClaimsOptions {
+function createOptions(connection: Connection, newToken?: ReplacementTokenSource): ClaimsOptions {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   return {
     kv: new ConsulCluster(addresses, () => newToken?.() ?? token, transport),
     key: kvPaths(env.nomad.namespace).claims,
     by: `${userInfo().username}@${hostname()}`,
-    gvfx: gvfxFor(env.name),
+    gvfx: gvfxInvocation(env.name),
   };
 }
 
@@ -87,7 +91,7 @@ export function claimOrConfirm(
 export function claimForDeploy(
   task: ClaimContext,
   stacks: readonly string[],
-  newToken?: NewToken,
+  newToken?: ReplacementTokenSource,
 ): Promise<HeldClaim | undefined> {
   return takeOrConfirm(task, () => openStoredClaims(task.connection, task.logError, newToken).takeForDeploy(stacks));
 }
@@ -108,7 +112,7 @@ async function takeOrConfirm(task: ClaimContext, take: () => Promise<HeldClaim>)
     // A failed release must not hide the result of the work.
     const warn = (error: unknown): void =>
       task.logError(
-        `the claim could not be released (${firstLine(error)}).\nFix: check it with ${gvfxFor(task.connection.env.name)} status`,
+        `the claim could not be released (${firstLine(error)}).\nFix: check it with ${gvfxInvocation(task.connection.env.name)} status`,
       );
     return { ...held, release: () => held.release().catch(warn), abandon: () => held.abandon().catch(warn) };
   } catch (error) {

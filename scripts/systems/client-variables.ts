@@ -32,7 +32,7 @@ export function readBoolean(variables: Variables, name: string): boolean | undef
 }
 
 /** Reads the file that a variable names; undefined when it is not set. */
-export function readNamedFile(variables: Variables, name: string, read: ReadFile): string | undefined {
+export function readFileFromVariable(variables: Variables, name: string, read: ReadFile): string | undefined {
   const path = readVariable(variables, name);
   try {
     return path && read(path);
@@ -48,9 +48,9 @@ export function readNamedFile(variables: Variables, name: string, read: ReadFile
 /** Reads the CA from the product's `_CACERT` file, or else from its `_CAPATH` folder. */
 export function readProductCa(product: Product, variables: Variables, readFile: ReadFile): string | undefined {
   return (
-    readNamedFile(variables, `${product}_CACERT`, readFile) ??
+    readFileFromVariable(variables, `${product}_CACERT`, readFile) ??
     (product === "VAULT" ? readVariable(variables, "VAULT_CACERT_BYTES") : undefined) ??
-    readNamedFile(variables, `${product}_CAPATH`, (folder) => readCaFolder(folder, readFile))
+    readFileFromVariable(variables, `${product}_CAPATH`, (folder) => readCaFolder(folder, readFile))
   );
 }
 
@@ -72,7 +72,7 @@ export function readClientSettings(
   readFile: ReadFile,
 ): ClientSettings | undefined {
   const names = [`${product}_CLIENT_CERT`, `${product}_CLIENT_KEY`];
-  const [cert, key] = names.map((name) => readNamedFile(variables, name, readFile));
+  const [cert, key] = names.map((name) => readFileFromVariable(variables, name, readFile));
   if ((cert === undefined) !== (key === undefined)) {
     const [set, missing] = cert === undefined ? names.toReversed() : names;
     refuseVariable(set, `is set without ${missing}`, "set both, or neither");
@@ -95,6 +95,7 @@ export function readClientSettings(
 /** Reads the Consul token. As in Consul's CLI, a non-empty CONSUL_HTTP_TOKEN_FILE overrides CONSUL_HTTP_TOKEN. */
 export function readConsulToken(variables: Variables, readFile: ReadFile): string | undefined {
   return (
-    readNamedFile(variables, "CONSUL_HTTP_TOKEN_FILE", readFile)?.trim() || readVariable(variables, "CONSUL_HTTP_TOKEN")
+    readFileFromVariable(variables, "CONSUL_HTTP_TOKEN_FILE", readFile)?.trim() ||
+    readVariable(variables, "CONSUL_HTTP_TOKEN")
   );
 }

@@ -5,7 +5,7 @@ import { runAction, type ActionOptions, type HandlerResult } from "../command/ac
 import { resolveIo, type CommandIo, type ResolvedIo } from "../command/io";
 import { connect } from "./connect";
 import type { Connection } from "./connection";
-import { checkEnvironment } from "./example-guard";
+import { refuseExampleEnvironment } from "./example-guard";
 
 /** The context passed to a command's handler. `env` and `connection` are loaded on first use. */
 export interface CommandContext extends ResolvedIo {
@@ -36,7 +36,7 @@ export function createActionFactory(
       ...resolveIo(io, command.optsWithGlobals<{ json?: boolean }>().json === true),
       signal,
       get env() {
-        return (env ??= checkEnvironment(command, environment()));
+        return (env ??= refuseExampleEnvironment(command, environment()));
       },
       get connection() {
         return (connection ??= connect(this.env, this.variables, this.readFile));

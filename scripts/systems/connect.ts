@@ -10,11 +10,11 @@ import type { Connection, CommandHints, OpenOptions } from "./connection";
 import { connectToLab } from "./lab/connection";
 import { formatLabEndpoints } from "./lab/endpoints";
 import { labHints } from "./lab/hints";
-import { labVariables } from "./lab/variables";
+import { labTerraformVariables } from "./lab/variables";
 import { connectAsOperator } from "./operator/connection";
 import { formatOperatorEndpoints, operatorExports } from "./operator/endpoints";
 import { operatorHints } from "./operator/hints";
-import { operatorVariables } from "./operator/variables";
+import { operatorTerraformVariables } from "./operator/variables";
 
 /**
  * Returns a lazy connection, which sends no request and reads no credential until it is used.
@@ -45,7 +45,7 @@ export function isDisposable({ lab }: Pick<Environment, "lab">): boolean {
 
 /** Terraform's credentials for a stack; undefined unsets an inherited variable. */
 export function stackVariables(env: Environment, stack: string): Variables {
-  return env.lab ? labVariables(env, stack) : operatorVariables(env, stack);
+  return env.lab ? labTerraformVariables(env, stack) : operatorTerraformVariables(env, stack);
 }
 
 /** Lists the environment's UIs and APIs with their credentials. */

@@ -14,7 +14,7 @@ import type { VaultClient } from "./vault";
 export type NomadRole = "reader" | "operator" | "cutover-operator" | "management";
 
 /** The stack and Terraform output that hold each role's Nomad token. */
-export const NOMAD_TOKENS: Readonly<Record<NomadRole, { readonly stack: string; readonly output: string }>> = {
+export const NOMAD_TOKEN_OUTPUTS: Readonly<Record<NomadRole, { readonly stack: string; readonly output: string }>> = {
   reader: { stack: "foundation", output: "reader-token" },
   operator: { stack: "foundation", output: "operator-token" },
   management: { stack: "foundation", output: "management-token" },
@@ -105,7 +105,7 @@ export interface Connection {
 }
 
 /** Returns the result of `open`, or undefined when a credential is missing. */
-export function ifCredentialed<T>(open: () => T): T | undefined {
+export function openIfCredentialsSet<T>(open: () => T): T | undefined {
   try {
     return open();
   } catch (error) {

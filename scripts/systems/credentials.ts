@@ -5,7 +5,7 @@ import type { Variables } from "../command/io";
 import {
   readClientSettings,
   readConsulToken,
-  readNamedFile,
+  readFileFromVariable,
   readProductCa,
   type ClientSettings,
 } from "./client-variables";
@@ -68,7 +68,7 @@ export function readCredentials(variables: Variables, readFile: (path: string) =
     consulToken: readConsulToken(variables, readFile),
     consulCa: readProductCa("CONSUL", variables, readFile),
     consulClient: readClientSettings("CONSUL", variables, readFile),
-    registryCa: readNamedFile(variables, "REGISTRY_CACERT", readFile),
+    registryCa: readFileFromVariable(variables, "REGISTRY_CACERT", readFile),
     vultrKey: set("VULTR_API_KEY"),
     ...(apiKey ? { tailscale: { apiKey } } : clientId && clientSecret ? { tailscale: { clientId, clientSecret } } : {}),
     ...(username && password ? { registry: { username, password } } : {}),

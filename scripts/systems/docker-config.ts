@@ -10,20 +10,30 @@ import { DOCKER_HUB, IDENTITY_TOKEN_USER, registryName, type RegistryCredentials
 import { run } from "./run";
 
 /** The key for Docker Hub's login, both in Docker's config file and in credential helpers. */
-export const HUB_KEY = "https://index.docker.io/v1/";
+export const DOCKER_HUB_AUTH_KEY = "https://index.docker.io/v1/";
 /** Long enough to unlock a keychain. */
 const HELPER_TIMEOUT = Duration.minutes(1);
 
-const text = z.string().optional();
+const optionalString = z.string().optional();
 const configSchema = z.object({
-  auths: z.record(z.string(), z.object({ auth: text, username: text, password: text, identitytoken: text })).nullish(),
-  credsStore: text,
+  auths: z
+    .record(
+      z.string(),
+      z.object({
+        auth: optionalString,
+        username: optionalString,
+        password: optionalString,
+        identitytoken: optionalString,
+      }),
+    )
+    .nullish(),
+  credsStore: optionalString,
   credHelpers: z.record(z.string(), z.string()).nullish(),
 });
 const helperSchema = z.object({ Username: z.string(), Secret: z.string() });
 
 /** Returns the registry name for a key of `auths` or `credHelpers`, which may be a URL. */
-export function registryOfKey(key: string): string {
+export function registryFromAuthKey(key: string): string {
   return registryName(key.replace(/^https?:\/\//, "").split("/")[0]);
 }
 
@@ -46,10 +56,10 @@ export async function readDockerLogin(host: string, variables: Variables): Promi
         `Fix: repair or move the file, then: docker login ${registry}`,
     );
   const entryIn = <T>(entries: Readonly<Record<string, T>> | null | undefined): T | undefined =>
-    entries?.[registry] ?? Object.entries(entries ?? {}).find(([key]) => registryOfKey(key) === registry)?.[1];
+    entries?.[registry] ?? Object.entries(entries ?? {}).find(([key]) => registryFromAuthKey(key) === registry)?.[1];
 
   const helper = entryIn(config.credHelpers) ?? config.credsStore;
-  if (helper) return askHelper(`docker-credential-${helper}`, registry, variables);
+  if (helper) return queryCredentialHelper(`docker-credential-${helper}`, registry, variables);
   const { auth, username, password, identitytoken } = entryIn(config.auths) ?? {};
   if (identitytoken) return { username: IDENTITY_TOKEN_USER, password: identitytoken };
   const [, user = username, secret = password] =
@@ -57,13 +67,13 @@ export async function readDockerLogin(host: string, variables: Variables): Promi
   return user && secret ? { username: user, password: secret } : undefined;
 }
 
-async function askHelper(
+async function queryCredentialHelper(
   helper: string,
   registry: string,
   variables: Variables,
 ): Promise<RegistryCredentials | undefined> {
   const output = await run(helper, ["get"], {
-    input: registry === DOCKER_HUB ? HUB_KEY : registry,
+    input: registry === DOCKER_HUB ? DOCKER_HUB_AUTH_KEY : registry,
     env: variables,
     accept: [0, 1],
     signal: AbortSignal.timeout(HELPER_TIMEOUT.milliseconds),

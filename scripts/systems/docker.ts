@@ -23,7 +23,7 @@ export interface EngineResponse {
   readonly stderr: string;
 }
 
-export interface EngineCall {
+export interface DockerCallOptions {
   /** Terminates the Docker command when aborted. */
   readonly signal?: AbortSignal;
   /** Written to standard input. @default none */
@@ -54,7 +54,7 @@ export interface ContainerNetwork {
   readonly gateway: string;
 }
 
-interface Inspected {
+interface DockerInspectResult {
   readonly Id: string;
   readonly Name: string;
   readonly RestartCount: number;
@@ -93,7 +93,7 @@ export class Engine {
    * Runs a Docker command and returns its result, whatever the exit status.
    * @throws EngineError when the CLI is missing or the daemon does not respond
    */
-  async call(args: readonly string[], { signal, input }: EngineCall = {}): Promise<EngineResponse> {
+  async call(args: readonly string[], { signal, input }: DockerCallOptions = {}): Promise<EngineResponse> {
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], {
       env: this.variables,
@@ -111,7 +111,7 @@ export class Engine {
       child.once("close", (code) => done(code ?? 1));
     });
     const reason = status === 0 ? undefined : classifyFailure(stderr);
-    if (reason) throw new EngineError(reason, explain(reason, stderr, this.within));
+    if (reason) throw new EngineError(reason, explainDaemonFailure(reason, stderr, this.within));
     return { status, output, stderr };
   }
 
@@ -119,7 +119,7 @@ export class Engine {
    * Runs a Docker command and returns its standard output.
    * @throws EngineError with Docker's message, when the command fails
    */
-  async text(args: readonly string[], options: EngineCall = {}): Promise<string> {
+  async text(args: readonly string[], options: DockerCallOptions = {}): Promise<string> {
     const { status, output, stderr } = await this.call(args, options);
     if (status === 0) return output;
     const detail = stderr.trim() || output.trim() || `status ${status}`;
@@ -130,7 +130,7 @@ export class Engine {
   }
 
   /** Runs a Docker command and returns its non-empty output lines. */
-  async lines(args: readonly string[], options: EngineCall = {}): Promise<string[]> {
+  async lines(args: readonly string[], options: DockerCallOptions = {}): Promise<string[]> {
     return (await this.text(args, options)).split("\n").filter((line) => line !== "");
   }
 
@@ -150,7 +150,11 @@ export class Engine {
   }
 
   /** Runs a Docker command, streams each output line to `onLine`, and returns the exit status. */
-  follow(args: readonly string[], onLine: (line: string) => void, { signal, input }: EngineCall = {}): Promise<number> {
+  follow(
+    args: readonly string[],
+    onLine: (line: string) => void,
+    { signal, input }: DockerCallOptions = {},
+  ): Promise<number> {
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], {
       env: this.variables,
@@ -182,7 +186,7 @@ export class Engine {
     // A missing container makes the command fail, but the existing ones are still printed.
     if (status !== 0 && !/No such container/i.test(stderr))
       throw new EngineError("failed", `docker container inspect failed: ${stderr.trim()}`);
-    return (JSON.parse(output || "[]") as Inspected[]).map((it) => ({
+    return (JSON.parse(output || "[]") as DockerInspectResult[]).map((it) => ({
       id: it.Id,
       name: it.Name.replace(/^\//, ""),
       running: it.State.Running,
@@ -223,7 +227,11 @@ function classifyFailure(stderr: string): "permission" | "not-running" | undefin
   return undefined;
 }
 
-function explain(reason: "permission" | "not-running", stderr: string, within: string | undefined): string {
+function explainDaemonFailure(
+  reason: "permission" | "not-running",
+  stderr: string,
+  within: string | undefined,
+): string {
   const detail = `Docker reported: ${stderr.trim().split("\n")[0]}`;
   if (within)
     return `the Docker daemon inside ${within} is not responding, so its tasks cannot be listed; see its log: docker exec ${within} journalctl -u docker -n 50.\n${detail}`;

@@ -3,7 +3,7 @@
  * to connect to them.
  */
 import { ProblemError } from "../../contracts/problem";
-import { exampleHosts, hostsIn } from "../../environments/documentation";
+import { findPlaceholderHosts, extractHosts } from "../../environments/placeholders";
 
 /** The blocked hosts. Module state, because a process uses one environment and the transports have no access to it. */
 let blocked: { readonly file: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
@@ -13,7 +13,7 @@ let blocked: { readonly file: string; readonly hosts: ReadonlyMap<string, string
  * @param file the environment file, for the error message
  */
 export function blockExampleHosts(environment: object, file: string): void {
-  blocked = { file, hosts: exampleHosts(environment) };
+  blocked = { file, hosts: findPlaceholderHosts(environment) };
 }
 
 /**
@@ -22,7 +22,7 @@ export function blockExampleHosts(environment: object, file: string): void {
  * @throws ProblemError when the host is blocked
  */
 export function refuseExampleHost(address: string): void {
-  for (const host of hostsIn(address)) {
+  for (const host of extractHosts(address)) {
     const path = blocked?.hosts.get(host);
     if (blocked && path)
       throw new ProblemError(

@@ -1,6 +1,6 @@
 /** Finds one comment of a pull request by its marker and overwrites it, through GitHub's REST API. */
 import { z } from "zod";
-import { json, request, UnexpectedResponse, type HttpResponse } from "./http";
+import { parseJsonBody, request, UnexpectedResponse, type HttpResponse } from "./http";
 import { isRecord, parseJson } from "../command/json";
 
 export interface PullRequest {
@@ -23,7 +23,7 @@ const commentsSchema = z.array(
 );
 const userSchema = z.object({ login: z.string() });
 /** GitHub's maximum page size. */
-const PAGE = 100;
+const PAGE_SIZE = 100;
 
 /**
  * Updates the pull request comment that starts with `marker`, or creates it.
@@ -38,19 +38,22 @@ export async function writeComment(
   text: string,
   create: boolean,
 ): Promise<string | undefined> {
-  const there = await overwriteComment(pull, await findMarkedComments(pull, marker), text);
-  if (there || !create) return there?.html_url;
-  const made = commentSchema.parse(
-    read(await send(pull, "POST", `/issues/${pull.number}/comments`, { body: text }), "writing a comment"),
+  const existing = await overwriteComment(pull, await findMarkedComments(pull, marker), text);
+  if (existing || !create) return existing?.html_url;
+  const created = commentSchema.parse(
+    parseGitHubResponse(
+      await send(pull, "POST", `/issues/${pull.number}/comments`, { body: text }),
+      "writing a comment",
+    ),
   );
   // A concurrent job may also have created a comment. Keep the older comment, with the latest text.
   const older = await overwriteComment(
     pull,
-    (await findMarkedComments(pull, marker)).filter(({ id }) => id < made.id),
+    (await findMarkedComments(pull, marker)).filter(({ id }) => id < created.id),
     text,
   );
-  if (older) await send(pull, "DELETE", `/issues/comments/${made.id}`);
-  return (older ?? made).html_url;
+  if (older) await send(pull, "DELETE", `/issues/comments/${created.id}`);
+  return (older ?? created).html_url;
 }
 
 /**
@@ -61,22 +64,26 @@ async function findMarkedComments(pull: PullRequest, marker: string): Promise<Co
   const found: z.output<typeof commentsSchema> = [];
   for (let page = 1, more = true; more; page++) {
     const comments = commentsSchema.parse(
-      read(
-        await send(pull, "GET", `/issues/${pull.number}/comments?per_page=${PAGE}&page=${page}`),
+      parseGitHubResponse(
+        await send(pull, "GET", `/issues/${pull.number}/comments?per_page=${PAGE_SIZE}&page=${page}`),
         `the comments of pull request ${pull.number}`,
       ),
     );
     found.push(...comments.filter(({ body }) => body?.startsWith(marker)));
-    more = comments.length === PAGE;
+    more = comments.length === PAGE_SIZE;
   }
-  const people = found.some(({ user }) => user?.type === "User") ? await readTokenOwner(pull) : undefined;
-  return found.filter(({ user }) => user && (user.type !== "User" || (people !== undefined && user.login === people)));
+  const tokenOwner = found.some(({ user }) => user?.type === "User") ? await readTokenOwner(pull) : undefined;
+  return found.filter(
+    ({ user }) => user && (user.type !== "User" || (tokenOwner !== undefined && user.login === tokenOwner)),
+  );
 }
 
 /** Login of the token's owner; undefined for tokens of jobs and apps, for which GitHub names no user. */
 async function readTokenOwner(pull: PullRequest): Promise<string | undefined> {
   const response = await send(pull, "GET", "/user");
-  return response.status === 200 ? userSchema.parse(json(response, "GitHub: the token's user")).login : undefined;
+  return response.status === 200
+    ? userSchema.parse(parseJsonBody(response, "GitHub: the token's user")).login
+    : undefined;
 }
 
 /** Overwrites the first comment that the token may edit, skipping those of other apps. */
@@ -87,7 +94,8 @@ async function overwriteComment(
 ): Promise<Comment | undefined> {
   for (const { id } of comments) {
     const response = await send(pull, "PATCH", `/issues/comments/${id}`, { body: text });
-    if (!isPermissionDenied(response)) return commentSchema.parse(read(response, "changing the comment"));
+    if (!isPermissionDenied(response))
+      return commentSchema.parse(parseGitHubResponse(response, "changing the comment"));
   }
   return undefined;
 }
@@ -100,10 +108,10 @@ function isPermissionDenied({ status, headers }: HttpResponse): boolean {
   );
 }
 
-function read(response: HttpResponse, what: string): unknown {
-  if (response.status === 200 || response.status === 201) return json(response, what);
-  const said = parseJson(response.text);
-  const message = isRecord(said) && typeof said.message === "string" ? ` (${said.message})` : "";
+function parseGitHubResponse(response: HttpResponse, what: string): unknown {
+  if (response.status === 200 || response.status === 201) return parseJsonBody(response, what);
+  const errorBody = parseJson(response.text);
+  const message = isRecord(errorBody) && typeof errorBody.message === "string" ? ` (${errorBody.message})` : "";
   if (isPermissionDenied(response))
     throw new Error(
       `GitHub answered ${response.status}${message} to ${what}: permission denied; the job needs "permissions: ` +

@@ -2,10 +2,10 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { parseJson } from "../command/json";
-import { json, request, UnexpectedResponse, type TransportOptions } from "./http";
+import { parseJsonBody, request, UnexpectedResponse, type TransportOptions } from "./http";
 
 const idSchema = z.object({ id: z.string() });
-const nextSchema = z.object({
+const paginationSchema = z.object({
   meta: z.object({ pagination: z.object({ "next-page": z.number().nullable() }) }).optional(),
 });
 const workspaceSchema = z.object({
@@ -16,12 +16,14 @@ const workspaceSchema = z.object({
       .default({}),
   }),
 });
-const namedSchema = z.object({ data: z.array(idSchema.extend({ attributes: z.object({ name: z.string() }) })) });
+const namedResourcesSchema = z.object({
+  data: z.array(idSchema.extend({ attributes: z.object({ name: z.string() }) })),
+});
 const idsSchema = z.object({ data: z.array(idSchema) });
 const variablesSchema = z.object({
   data: z.array(idSchema.extend({ attributes: z.object({ key: z.string(), category: z.string() }) })),
 });
-const setsSchema = z.object({
+const variableSetsSchema = z.object({
   data: z.array(idSchema.extend({ attributes: z.object({ global: z.boolean().default(false) }) })),
 });
 const triggersSchema = z.object({
@@ -126,7 +128,7 @@ export class HcpClient {
   /** Returns the IDs of the workspaces that may read a workspace's state. */
   async stateReaders(id: string): Promise<string[]> {
     return (
-      await this.all(
+      await this.fetchAllPages(
         `/workspaces/${id}/relationships/remote-state-consumers`,
         (response) => idsSchema.parse(response).data,
       )
@@ -135,16 +137,26 @@ export class HcpClient {
 
   /** Allows additional workspaces to read a workspace's state. */
   async addStateReaders(id: string, readers: readonly string[]): Promise<void> {
-    await this.send("POST", `/workspaces/${id}/relationships/remote-state-consumers`, consumers(readers), [204]);
+    await this.send(
+      "POST",
+      `/workspaces/${id}/relationships/remote-state-consumers`,
+      stateConsumersBody(readers),
+      [204],
+    );
   }
 
   async removeStateReaders(id: string, readers: readonly string[]): Promise<void> {
-    await this.send("DELETE", `/workspaces/${id}/relationships/remote-state-consumers`, consumers(readers), [204]);
+    await this.send(
+      "DELETE",
+      `/workspaces/${id}/relationships/remote-state-consumers`,
+      stateConsumersBody(readers),
+      [204],
+    );
   }
 
   async triggers(id: string): Promise<RunTrigger[]> {
     return (
-      await this.all(
+      await this.fetchAllPages(
         `/workspaces/${id}/run-triggers?filter%5Brun-trigger%5D%5Btype%5D=inbound`,
         (response) => triggersSchema.parse(response).data,
       )
@@ -169,7 +181,10 @@ export class HcpClient {
    * sensitive values.
    */
   async variables(id: string): Promise<string[]> {
-    return [...(await this.keys(`/workspaces/${id}/vars`)), ...(await this.keysOfSets(`/workspaces/${id}/varsets`))];
+    return [
+      ...(await this.keys(`/workspaces/${id}/vars`)),
+      ...(await this.variableSetKeys(`/workspaces/${id}/varsets`)),
+    ];
   }
 
   /**
@@ -178,8 +193,8 @@ export class HcpClient {
    */
   async sharedVariables(projectId: string | undefined): Promise<string[]> {
     return [
-      ...(await this.keysOfSets(`/organizations/${this.organization}/varsets`, true)),
-      ...(projectId === undefined ? [] : await this.keysOfSets(`/projects/${projectId}/varsets`)),
+      ...(await this.variableSetKeys(`/organizations/${this.organization}/varsets`, true)),
+      ...(projectId === undefined ? [] : await this.variableSetKeys(`/projects/${projectId}/varsets`)),
     ];
   }
 
@@ -249,13 +264,13 @@ export class HcpClient {
   }
 
   private async findIdByName(path: string, name: string): Promise<string | undefined> {
-    return (await this.all(path, (response) => namedSchema.parse(response).data)).find(
+    return (await this.fetchAllPages(path, (response) => namedResourcesSchema.parse(response).data)).find(
       ({ attributes }) => attributes.name === name,
     )?.id;
   }
 
   private async keys(path: string): Promise<string[]> {
-    return (await this.all(path, (response) => variablesSchema.parse(response).data))
+    return (await this.fetchAllPages(path, (response) => variablesSchema.parse(response).data))
       .filter(({ attributes }) => attributes.category === "env")
       .map(({ attributes }) => attributes.key);
   }
@@ -264,9 +279,13 @@ export class HcpClient {
    * Returns the environment variable names in the variable sets at `path`. Treats 404 as empty: the token may not see
    * variable sets, or the installation has none.
    */
-  private async keysOfSets(path: string, globalOnly = false): Promise<string[]> {
+  private async variableSetKeys(path: string, globalOnly = false): Promise<string[]> {
     const sets = (
-      await this.all(path, (response) => (response === undefined ? [] : setsSchema.parse(response).data), [200, 404])
+      await this.fetchAllPages(
+        path,
+        (response) => (response === undefined ? [] : variableSetsSchema.parse(response).data),
+        [200, 404],
+      )
     ).filter(({ attributes }) => attributes.global || !globalOnly);
     return (await Promise.all(sets.map(({ id }) => this.keys(`/varsets/${id}/relationships/vars`)))).flat();
   }
@@ -276,7 +295,7 @@ export class HcpClient {
   }
 
   /** Fetches all pages of a list. */
-  private async all<T>(
+  private async fetchAllPages<T>(
     path: string,
     read: (response: unknown) => readonly T[],
     accepted: readonly number[] = [200],
@@ -290,7 +309,7 @@ export class HcpClient {
         accepted,
       );
       found.push(...read(response));
-      page = nextSchema.parse(response ?? {}).meta?.pagination["next-page"] ?? null;
+      page = paginationSchema.parse(response ?? {}).meta?.pagination["next-page"] ?? null;
     }
     return found;
   }
@@ -327,7 +346,7 @@ export class HcpClient {
           secret === undefined ? reason : reason.replaceAll(secret, "(its value)"),
         ),
       );
-    return response.status === 204 || response.status === 404 ? undefined : json(response, what);
+    return response.status === 204 || response.status === 404 ? undefined : parseJsonBody(response, what);
   }
 }
 
@@ -342,5 +361,7 @@ function parseErrors(text: string): string[] {
   );
 }
 
-const consumers = (ids: readonly string[]): object => ({ data: ids.map((id) => ({ id, type: "workspaces" })) });
+const stateConsumersBody = (ids: readonly string[]): object => ({
+  data: ids.map((id) => ({ id, type: "workspaces" })),
+});
 const project = (id: string): object => ({ project: { data: { id, type: "projects" } } });

@@ -15,7 +15,7 @@ const CONNECT_TIMEOUT = Duration.seconds(5);
 /** Default response timeout, sized for small requests. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** Time allowed for each IP address of a hostname. Node's default of 250 ms is too short for a slow connection. */
-const ADDRESS_ATTEMPT = Duration.seconds(2);
+const ADDRESS_ATTEMPT_TIMEOUT = Duration.seconds(2);
 /** Response size limit, far above the largest expected response (a tailnet's device list). */
 const MAX_BODY_BYTES = 16 * 2 ** 20;
 
@@ -116,7 +116,7 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     connectTimeout = CONNECT_TIMEOUT,
     responseTimeout = RESPONSE_TIMEOUT,
   } = options;
-  const limits = { autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT.milliseconds, keepAlive: false };
+  const limits = { autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_TIMEOUT.milliseconds, keepAlive: false };
 
   return new Promise((resolve, reject) => {
     refuseExampleHost(host);
@@ -215,7 +215,7 @@ interface FailoverOptions extends RequestOptions {
  * Sends a request to each server in turn until one responds.
  * @throws Unreachable for the first address, which operators recognize, if none responds
  */
-export async function requestAny(
+export async function requestWithFailover(
   system: string,
   addresses: readonly string[],
   path: string,
@@ -241,7 +241,7 @@ export async function requestAny(
 const HEDGE_AFTER = Duration.ms(300);
 
 /**
- * Like {@link requestAny}, but for small reads: tries the next server after a short delay instead of waiting for a
+ * Like {@link requestWithFailover}, but for small reads: tries the next server after a short delay instead of waiting for a
  * timeout.
  */
 export async function requestHedged(
@@ -250,12 +250,12 @@ export async function requestHedged(
   path: string,
   options: RequestOptions,
 ): Promise<HttpResponse> {
-  if (addresses.length < 2) return requestAny(system, addresses, path, options);
+  if (addresses.length < 2) return requestWithFailover(system, addresses, path, options);
   const answered = new AbortController();
   const signal = AbortSignal.any([answered.signal, ...(options.signal ? [options.signal] : [])]);
   const attempts = addresses.map(async (address, n) => {
     if (n > 0) await sleep(n * HEDGE_AFTER.milliseconds, undefined, { signal });
-    return requestAny(system, [address], path, { ...options, signal });
+    return requestWithFailover(system, [address], path, { ...options, signal });
   });
   return Promise.any(attempts)
     .catch(() => attempts[0])
@@ -278,14 +278,14 @@ export function requireOk(response: HttpResponse, what: string): HttpResponse {
 
 /** Returns the parsed body of a response. @throws UnexpectedResponse unless the status is 200 and the body is JSON */
 export function requireJson(response: HttpResponse, what: string): unknown {
-  return json(requireOk(response, what), what);
+  return parseJsonBody(requireOk(response, what), what);
 }
 
 /**
  * Parses the response body as JSON.
  * @throws UnexpectedResponse when the body is not JSON
  */
-export function json(response: HttpResponse, what: string): unknown {
+export function parseJsonBody(response: HttpResponse, what: string): unknown {
   try {
     return JSON.parse(response.text);
   } catch {
@@ -311,7 +311,7 @@ export function estimateClockOffset(
       };
 }
 
-const REASONS: Readonly<Record<string, UnreachableReason>> = {
+const REASON_BY_ERROR_CODE: Readonly<Record<string, UnreachableReason>> = {
   ECONNREFUSED: "refused",
   ETIMEDOUT: "timeout",
   EHOSTUNREACH: "unrouted",
@@ -329,6 +329,6 @@ const REASONS: Readonly<Record<string, UnreachableReason>> = {
 
 function toUnreachable(host: string, error: Error & { readonly code?: string }, maybeReceived: boolean): Unreachable {
   const code = error.code ?? "";
-  const reason = REASONS[code] ?? (/CERT|SIGNATURE|SELF_SIGNED|ISSUER/.test(code) ? "untrusted" : "other");
+  const reason = REASON_BY_ERROR_CODE[code] ?? (/CERT|SIGNATURE|SELF_SIGNED|ISSUER/.test(code) ? "untrusted" : "other");
   return new Unreachable(reason, `${host}: ${error.message || code || "no answer"}`, maybeReceived);
 }

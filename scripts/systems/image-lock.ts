@@ -5,14 +5,14 @@ import type { Environment } from "../../environments/schema";
 import { replaceFile } from "./replace-file";
 
 /** The committed lock file, used unless the environment sets `images.lockFile`. */
-const COMMITTED = "images.lock.json";
+const DEFAULT_LOCK_FILE = "images.lock.json";
 
-export function lockFileOf({ images }: Pick<Environment, "images">): string {
-  return images.lockFile ?? COMMITTED;
+export function imageLockPath({ images }: Pick<Environment, "images">): string {
+  return images.lockFile ?? DEFAULT_LOCK_FILE;
 }
 
 /** Replaces the given entries in the lock file. @returns the roles whose digest changed */
-export function updateLock(file: string, entries: ReadonlyMap<ImageRole, LockedImage>): ImageRole[] {
+export function updateImageLock(file: string, entries: ReadonlyMap<ImageRole, LockedImage>): ImageRole[] {
   const before = readImageLock(file);
   const after: ImageLock = { ...before, ...Object.fromEntries(entries) };
   replaceFile(file, `${JSON.stringify(after, null, 2)}\n`);

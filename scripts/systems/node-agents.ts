@@ -54,13 +54,15 @@ export interface NodeFacts {
   readonly registryCredentials: string | undefined;
 }
 
-const TOKENS = { consul: "CONSUL_HTTP_TOKEN", nomad: "NOMAD_TOKEN" } as const;
+const TOKEN_VARIABLES = { consul: "CONSUL_HTTP_TOKEN", nomad: "NOMAD_TOKEN" } as const;
 const ARCHITECTURES: Readonly<Record<string, NodeFacts["architecture"]>> = { x86_64: "amd64", aarch64: "arm64" };
 
-function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: readonly string[]): string {
-  const token = variables[TOKENS[name]]?.trim() ?? "";
+function agentQueryCommand(name: keyof typeof TOKEN_VARIABLES, variables: Variables, hosts: readonly string[]): string {
+  const token = variables[TOKEN_VARIABLES[name]]?.trim() ?? "";
   if (/[^\x21-\x7e]|["\\]/.test(token))
-    throw new UserError(`${TOKENS[name]} contains a space, quote or control character.\nFix: export the token alone`);
+    throw new UserError(
+      `${TOKEN_VARIABLES[name]} contains a space, quote or control character.\nFix: export the token alone`,
+    );
   const { consulHttp, consulHttps, nomadHttp } = CLUSTER_PORTS;
   const [header, path, http, https] =
     name === "consul"
@@ -76,7 +78,7 @@ function agentCall(name: keyof typeof TOKENS, variables: Variables, hosts: reado
  * Builds a script that runs `lines` with input from /dev/null, so that they cannot consume the script, which arrives on
  * standard input.
  */
-const script = (...lines: readonly string[]): string =>
+const buildNodeScript = (...lines: readonly string[]): string =>
   `${loadShellScript("scripts/systems/query-agent.sh")}main() {\n${lines.join("\n")}\necho end\n}\nmain </dev/null\n`;
 
 /**
@@ -84,7 +86,7 @@ const script = (...lines: readonly string[]): string =>
  * @param address the node's tailnet address
  */
 export function nodeScript(address: string, registryHost: string, variables: Variables): string {
-  return script(
+  return buildNodeScript(
     'echo "system $(uname -s) $(uname -m)"',
     `awk '$1 == "MemTotal:" { print "memory", int($2 / 1024) }' /proc/meminfo 2>/dev/null`,
     "command -v curl >/dev/null || echo no-curl",
@@ -94,19 +96,19 @@ export function nodeScript(address: string, registryHost: string, variables: Var
     `for file in ${REGISTRY_CREDENTIALS_FILE} /root/.docker/config.json; do`,
     `  if grep -qsF -- ${quoted(registryHost)} "$file"; then echo "registry $file"; break; fi`,
     "done",
-    agentCall("consul", variables, ["127.0.0.1", address]),
-    agentCall("nomad", variables, ["127.0.0.1", address]),
+    agentQueryCommand("consul", variables, ["127.0.0.1", address]),
+    agentQueryCommand("nomad", variables, ["127.0.0.1", address]),
   );
 }
 
 /** Returns a script that queries Consul servers on other machines from a node. */
 export function consulServersScript(servers: readonly string[], variables: Variables): string {
-  return script(agentCall("consul", variables, servers));
+  return buildNodeScript(agentQueryCommand("consul", variables, servers));
 }
 
-type Fields = ReadonlyMap<string, readonly string[]>;
+type OutputFields = ReadonlyMap<string, readonly string[]>;
 
-function fieldsOf(node: string, lines: readonly string[]): Fields {
+function parseOutputFields(node: string, lines: readonly string[]): OutputFields {
   const fields = new Map(lines.map((line) => line.trim().split(" ")).map(([key, ...values]) => [key, values]));
   if (!fields.has("end")) throw new Error(`The check of ${node} ended early.\nFix: check its login shell, then repeat`);
   return fields;
@@ -117,7 +119,7 @@ function fieldsOf(node: string, lines: readonly string[]): Fields {
  * @throws UserError when the node cannot be used, or an agent on it cannot be queried
  */
 export function parseNodeFacts(node: string, lines: readonly string[]): NodeFacts {
-  const fields = fieldsOf(node, lines);
+  const fields = parseOutputFields(node, lines);
   const [system, machine = ""] = fields.get("system") ?? [];
   if (system !== "Linux" || !Object.hasOwn(ARCHITECTURES, machine))
     throw new UserError(`${node} is ${system} on ${machine}.\nFix: choose a Linux machine on amd64 or arm64`);
@@ -139,10 +141,10 @@ export function parseNodeFacts(node: string, lines: readonly string[]): NodeFact
 }
 
 export function parseConsulServer(node: string, lines: readonly string[]): ConsulAgent | undefined {
-  return readConsul(node, fieldsOf(node, lines));
+  return readConsul(node, parseOutputFields(node, lines));
 }
 
-function readConsul(node: string, fields: Fields): ConsulAgent | undefined {
+function readConsul(node: string, fields: OutputFields): ConsulAgent | undefined {
   const agent = readAgent(node, fields, "consul", consulSelfSchema, z.array(z.string()).min(1));
   return agent && { ...agent.self, peers: agent.cluster.map((peer) => peer.replace(/:\d+$/, "")) };
 }
@@ -153,8 +155,8 @@ function readConsul(node: string, fields: Fields): ConsulAgent | undefined {
  */
 function readAgent<Self, Cluster>(
   node: string,
-  fields: Fields,
-  name: keyof typeof TOKENS,
+  fields: OutputFields,
+  name: keyof typeof TOKEN_VARIABLES,
   selfSchema: z.ZodType<Self>,
   clusterSchema: z.ZodType<Cluster>,
 ): { readonly self: Self; readonly cluster: Cluster } | undefined {
@@ -170,7 +172,7 @@ function readAgent<Self, Cluster>(
     const [status = "nothing", body = ""] = fields.get(`${name}-${key}`) ?? [];
     if (status === "403" || status === "401")
       throw new UserError(
-        `${title} denied a request from ${node}, so its configuration is unknown.\nFix: export ${TOKENS[name]}=<a management token>`,
+        `${title} denied a request from ${node}, so its configuration is unknown.\nFix: export ${TOKEN_VARIABLES[name]}=<a management token>`,
       );
     const { data } = schema.safeParse(parseJson(Buffer.from(body, "base64").toString("utf8")));
     if (status === "200" && data !== undefined) return data;

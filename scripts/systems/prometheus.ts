@@ -1,6 +1,6 @@
 /** Prometheus' query API. */
 import { z } from "zod";
-import { json, request } from "./http";
+import { parseJsonBody, request } from "./http";
 
 const seriesSchema = z.object({
   metric: z.record(z.string(), z.string()),
@@ -20,5 +20,5 @@ export async function queryRange(
     throw new Error(errors.map((error: Error) => error.message).join("; "));
   });
   if (response.status !== 200) throw new Error(`Prometheus answers ${response.status}`);
-  return rangeSchema.parse(json(response, "Prometheus")).data.result;
+  return rangeSchema.parse(parseJsonBody(response, "Prometheus")).data.result;
 }

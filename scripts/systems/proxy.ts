@@ -4,14 +4,14 @@ import { ProblemError } from "../../contracts/problem";
 import { TAILNET_CIDR } from "../../contracts/services";
 import type { Variables } from "../command/io";
 
-const DIRECT: readonly string[] = [TAILNET_CIDR, ".ts.net", ".consul", "localhost", "127.0.0.0/8", "::1"];
+const NEVER_PROXIED_HOSTS: readonly string[] = [TAILNET_CIDR, ".ts.net", ".consul", "localhost", "127.0.0.0/8", "::1"];
 
 const readVariable = (variables: Variables, name: string): string =>
   (variables[name] || variables[name.toLowerCase()] || "").trim();
 
 /** Whether the URL is on the tailnet or on this machine, where plain HTTP exposes nothing. */
 export function isPrivateUrl(url: URL): boolean {
-  return DIRECT.some((entry) => matchesEntry(url, entry));
+  return NEVER_PROXIED_HOSTS.some((entry) => matchesEntry(url, entry));
 }
 
 /**
@@ -35,10 +35,10 @@ export function findProxy(url: URL, variables: Variables = process.env): URL | u
 }
 
 /** NO_PROXY for Terraform, whose providers would otherwise send tailnet requests to the proxy. */
-export function proxyExceptions(variables: Variables = process.env): Variables {
+export function noProxyVariables(variables: Variables = process.env): Variables {
   if (!readVariable(variables, "HTTPS_PROXY") && !readVariable(variables, "HTTP_PROXY")) return {};
   const own = readVariable(variables, "NO_PROXY");
-  return { NO_PROXY: [...(own ? [own] : []), ...DIRECT].join(",") };
+  return { NO_PROXY: [...(own ? [own] : []), ...NEVER_PROXIED_HOSTS].join(",") };
 }
 
 /**

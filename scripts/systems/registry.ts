@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { rootCertificates } from "node:tls";
 import { z } from "zod";
 import {
-  json,
+  parseJsonBody,
   request,
   requireJson,
   requireOk,
@@ -24,7 +24,7 @@ export interface RegistryCredentials {
 export const IDENTITY_TOKEN_USER = "<token>";
 
 /** Looks up stored credentials. Called only when a registry requires them, because a credential helper may prompt. */
-export type StoredLogin = () => Promise<RegistryCredentials | undefined>;
+export type CredentialLookup = () => Promise<RegistryCredentials | undefined>;
 
 export interface RegistryState {
   readonly scheme: "https" | "http";
@@ -32,13 +32,13 @@ export interface RegistryState {
   readonly open: boolean;
 }
 
-export type PullVerdict = "granted" | "refused" | "no-such-repository";
+export type PullAccess = "granted" | "refused" | "no-such-repository";
 
 /**
  * Accept header with the Docker and OCI manifest types, both single- and multi-platform. If one is missing, a registry
  * may convert the manifest, which changes its digest.
  */
-const MANIFESTS = [
+const MANIFEST_MEDIA_TYPES = [
   "application/vnd.oci.image.index.v1+json",
   "application/vnd.docker.distribution.manifest.list.v2+json",
   "application/vnd.oci.image.manifest.v1+json",
@@ -47,11 +47,11 @@ const MANIFESTS = [
 
 /** Docker Hub's name in image references, which differs from its API host (distribution/reference, normalize.go). */
 export const DOCKER_HUB = "docker.io";
-const HUB_NAMES = [DOCKER_HUB, "index.docker.io", "registry-1.docker.io"];
+const DOCKER_HUB_ALIASES = [DOCKER_HUB, "index.docker.io", "registry-1.docker.io"];
 
 /** Returns a registry's canonical name, mapping Docker Hub's aliases to "docker.io". */
 export function registryName(host: string): string {
-  return HUB_NAMES.includes(host) ? DOCKER_HUB : host;
+  return DOCKER_HUB_ALIASES.includes(host) ? DOCKER_HUB : host;
 }
 
 const tokenSchema = z.object({ token: z.string().optional(), access_token: z.string().optional() });
@@ -67,23 +67,26 @@ const manifestSchema = z.union([
  * token.
  */
 const MAX_REQUESTS = 10;
-const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
+const REDIRECT_STATUSES: readonly number[] = [301, 302, 303, 307, 308];
 
 export const registryCurlHint = (host: string): string => `curl -i https://${host}/v2/`;
 
 /** Whether an open, plain-HTTP registry such as the lab's is up. */
 export function isRegistryUp(host: string, transport: TransportOptions): Promise<boolean> {
-  return isServed(`http://${host}/v2/`, transport);
+  return respondsWithOk(`http://${host}/v2/`, transport);
 }
 
 /** Whether an open, plain-HTTP registry has a single-platform image. @param repository including the registry host */
 export function hasManifest(repository: string, digest: string, transport: TransportOptions): Promise<boolean> {
   const [host, ...path] = repository.split("/");
   const accept = "application/vnd.docker.distribution.manifest.v2+json, application/vnd.oci.image.manifest.v1+json";
-  return isServed(`http://${host}/v2/${path.join("/")}/manifests/${digest}`, { ...transport, headers: { accept } });
+  return respondsWithOk(`http://${host}/v2/${path.join("/")}/manifests/${digest}`, {
+    ...transport,
+    headers: { accept },
+  });
 }
 
-async function isServed(url: string, options: RequestOptions): Promise<boolean> {
+async function respondsWithOk(url: string, options: RequestOptions): Promise<boolean> {
   return (await request(url, options).catch(() => undefined))?.status === 200;
 }
 
@@ -97,7 +100,7 @@ export class RegistryClient {
   constructor(
     host: string,
     private readonly transport: TransportOptions = {},
-    private readonly credentials?: RegistryCredentials | StoredLogin,
+    private readonly credentials?: RegistryCredentials | CredentialLookup,
   ) {
     this.host = registryName(host) === DOCKER_HUB ? "registry-1.docker.io" : host;
   }
@@ -112,7 +115,7 @@ export class RegistryClient {
   }
 
   /** Checks whether the credentials may pull from a repository. @param repository without the host */
-  async pull(repository: string): Promise<PullVerdict> {
+  async checkPullAccess(repository: string): Promise<PullAccess> {
     const { scheme } = await this.state();
     // Listing tags requires only pull access, and works even if no image exists.
     const response = await this.follow(`${scheme}://${this.host}/v2/${repository}/tags/list?n=1`, repository);
@@ -129,7 +132,7 @@ export class RegistryClient {
    */
   async digest(repository: string, reference: string): Promise<string | undefined> {
     const response = await this.get(repository, `manifests/${reference}`);
-    return response && digestOf(response);
+    return response && computeManifestDigest(response);
   }
 
   /**
@@ -139,7 +142,7 @@ export class RegistryClient {
   async platforms(repository: string, reference: string): Promise<ReadonlyMap<string, string> | undefined> {
     const response = await this.get(repository, `manifests/${reference}`);
     if (!response) return undefined;
-    const manifest = manifestSchema.parse(json(response, this.host));
+    const manifest = manifestSchema.parse(parseJsonBody(response, this.host));
     if ("manifests" in manifest)
       return new Map(
         manifest.manifests
@@ -151,14 +154,19 @@ export class RegistryClient {
           .reverse(),
       );
     const config = await this.get(repository, `blobs/${manifest.config.digest}`);
-    return config && new Map([[formatPlatform(platformSchema.parse(json(config, this.host))), digestOf(response)]]);
+    return (
+      config &&
+      new Map([
+        [formatPlatform(platformSchema.parse(parseJsonBody(config, this.host))), computeManifestDigest(response)],
+      ])
+    );
   }
 
   /** Fetches a manifest or a blob; undefined if it does not exist. */
   private async get(repository: string, path: string): Promise<HttpResponse | undefined> {
     const { scheme } = await this.state();
     const url = `${scheme}://${this.host}/v2/${repository}/${path}`;
-    const response = await this.follow(url, repository, { accept: MANIFESTS });
+    const response = await this.follow(url, repository, { accept: MANIFEST_MEDIA_TYPES });
     if (response.status === 404) return undefined;
     return requireOk(response, `${this.host}/${repository}`);
   }
@@ -185,7 +193,7 @@ export class RegistryClient {
       });
       const { status, headers: received } = response;
       if (count === MAX_REQUESTS) return response;
-      if (REDIRECTS.includes(status) && received.location) {
+      if (REDIRECT_STATUSES.includes(status) && received.location) {
         url = new URL(received.location, url);
         if (start.protocol === "https:" && url.protocol !== "https:")
           throw new UnexpectedResponse(status, `${this.host} (it redirects to ${url.host} without TLS)`);
@@ -264,7 +272,7 @@ export class RegistryClient {
 }
 
 /** Computes a manifest's digest from the response body, rather than trusting a header. */
-function digestOf({ text }: HttpResponse): string {
+function computeManifestDigest({ text }: HttpResponse): string {
   return `sha256:${createHash("sha256").update(text).digest("hex")}`;
 }
 

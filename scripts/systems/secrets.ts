@@ -1,7 +1,7 @@
 /** Reads individual secrets of the catalog by field name. */
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import { MissingCredential } from "./credentials";
-import { ifCredentialed, type Connection } from "./connection";
+import { openIfCredentialsSet, type Connection } from "./connection";
 import { Unreachable } from "./http";
 import { readSecretCommand, SecretDenied, secretLocation, secretStoreName, secretTokenVariable } from "./secret-store";
 
@@ -17,7 +17,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   const { path, purpose } = findSecret(field);
   const [name, location, token] = [secretStoreName(env), secretLocation(env, path), secretTokenVariable(env)];
   const otherwise = `or export ${field} from your own copy`;
-  const store = ifCredentialed(() => connection.secrets(`read ${location}`));
+  const store = openIfCredentialsSet(() => connection.secrets(`read ${location}`));
   // A token is set, so another credential is missing, such as the CA. Call again to throw the specific error.
   if (!store && variables[token]?.trim()) connection.secrets(`read ${location}`);
   if (!store)
@@ -49,7 +49,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
  */
 export async function findStoredSecret(connection: Connection, field: string): Promise<string | undefined> {
   const { path } = findSecret(field);
-  const store = ifCredentialed(() => connection.secrets(`read ${secretLocation(connection.env, path)}`));
+  const store = openIfCredentialsSet(() => connection.secrets(`read ${secretLocation(connection.env, path)}`));
   return (await store?.read(path))?.fields[field];
 }
 

@@ -3,7 +3,7 @@ import { ZodError } from "zod";
 import { UnexpectedResponse, Unreachable } from "./http";
 import { fail, inconclusive, type Outcome } from "../command/outcome";
 
-export interface Service {
+export interface CheckedService {
   /** Name, for messages. */
   readonly name: string;
   readonly address: string;
@@ -21,7 +21,11 @@ export interface Service {
  * Runs a check of a service, and converts client errors to an outcome.
  * @param after name of the prerequisite check that the service is reachable; omit it for that check itself
  */
-export async function checkService(service: Service, check: () => Promise<Outcome>, after?: string): Promise<Outcome> {
+export async function checkService(
+  service: CheckedService,
+  check: () => Promise<Outcome>,
+  after?: string,
+): Promise<Outcome> {
   try {
     return await check();
   } catch (error) {
@@ -31,7 +35,7 @@ export async function checkService(service: Service, check: () => Promise<Outcom
   }
 }
 
-function explainError(service: Service, error: unknown): Outcome {
+function explainError(service: CheckedService, error: unknown): Outcome {
   const { name, address, checkCommand } = service;
   const hostname = new URL(address).hostname;
   const correct = service.public ? "" : `Correct ${address} in the environment file, or `;
@@ -78,11 +82,11 @@ function explainError(service: Service, error: unknown): Outcome {
 }
 
 /** Without internet access, this machine cannot tell whether the service works. */
-function explainNoEgress({ checkCommand }: Service, error: Unreachable): Outcome {
+function explainNoEgress({ checkCommand }: CheckedService, error: Unreachable): Outcome {
   return inconclusive(error.message, `Give this machine internet access, then: ${checkCommand}`);
 }
 
-function explainUntrusted({ name, address, caVariable, caGiven }: Service, error: Unreachable): Outcome {
+function explainUntrusted({ name, address, caVariable, caGiven }: CheckedService, error: Unreachable): Outcome {
   if (caVariable && !caGiven)
     return inconclusive(
       `${error.message}: this machine does not trust the CA`,

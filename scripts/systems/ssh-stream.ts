@@ -6,15 +6,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { asRoot, sshArguments, SshFailure, sshFailure, type ScriptRun, type SshTarget } from "./ssh";
-import { SshCheck, type CheckPrompt } from "./ssh-check";
+import {
+  wrapWithSudo,
+  sshArguments,
+  SshFailure,
+  classifySshFailure,
+  type RunScriptOptions,
+  type SshTarget,
+} from "./ssh";
+import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
 
 /** Characters of stderr that are kept. */
 const MAX_ERROR_LENGTH = 4_000;
 /** How long a receiver that closed its input may still write to stderr. */
 const STDERR_GRACE_MS = 5_000;
 
-export interface StreamEnds {
+export interface StreamEndpoints {
   readonly from: SshTarget;
   /**
    * The sending script, whose standard output is streamed. It is passed on standard input, so it may contain secrets.
@@ -28,7 +35,7 @@ export interface StreamEnds {
   readonly command: string;
 }
 
-export interface StreamOptions extends Pick<ScriptRun, "variables" | "signal" | "checkPrompt"> {
+export interface StreamOptions extends Pick<RunScriptOptions, "variables" | "signal" | "checkPrompt"> {
   /** Receives the number of bytes transferred since the previous call. */
   readonly onBytes?: (count: number) => void;
   /** The ssh executable. @default the system's ssh */
@@ -40,21 +47,21 @@ export interface StreamOptions extends Pick<ScriptRun, "variables" | "signal" | 
  * @returns the number of bytes transferred
  * @throws SshFailure of the side that failed first: the receiver if it closed the stream early, otherwise the sender
  */
-export async function streamBetween(
-  { from, script, to, command }: StreamEnds,
+export async function streamBetweenNodes(
+  { from, script, to, command }: StreamEndpoints,
   { variables, signal, onBytes, checkPrompt, program = "ssh" }: StreamOptions = {},
 ): Promise<number> {
   if (signal?.aborted) throw new SshFailure("interrupted", `${from.name} was not contacted: interrupted`);
   const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));
   const started: ChildProcess[] = [];
-  let lastWords: NodeJS.Timeout | undefined;
+  let graceTimer: NodeJS.Timeout | undefined;
   try {
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${from.name} ${from.hostKey}\n${to.name} ${to.hostKey}\n`, { mode: 0o600 });
     const options = variables ? { env: { ...variables } } : {};
     const sender = spawn(program, sshArguments(from, knownHosts), { stdio: ["pipe", "pipe", "pipe"], ...options });
     // tar exits at the archive's end marker. Reading on to EOF lets the sender finish, and report its own status.
-    const receiver = spawn(program, sshArguments(to, knownHosts, asRoot(`( ${command} ) && cat >/dev/null`)), {
+    const receiver = spawn(program, sshArguments(to, knownHosts, wrapWithSudo(`( ${command} ) && cat >/dev/null`)), {
       stdio: ["pipe", "ignore", "pipe"],
       ...options,
     });
@@ -76,7 +83,7 @@ export async function streamBetween(
         // failed, so give it time to print its error.
         sender.kill("SIGTERM");
         if (signal?.aborted) receiver.kill("SIGTERM");
-        else lastWords = setTimeout(() => receiver.kill("SIGTERM"), STDERR_GRACE_MS);
+        else graceTimer = setTimeout(() => receiver.kill("SIGTERM"), STDERR_GRACE_MS);
         return error;
       },
     );
@@ -94,7 +101,7 @@ export async function streamBetween(
       throw new SshFailure("other", `the stream from ${from.name} to ${to.name} failed: ${pipeError.message}`);
     return total;
   } finally {
-    clearTimeout(lastWords);
+    clearTimeout(graceTimer);
     for (const child of started) child.kill("SIGTERM");
     await rm(folder, { recursive: true, force: true });
   }
@@ -107,10 +114,10 @@ export async function streamBetween(
 async function waitForExit(
   target: SshTarget,
   child: ChildProcess,
-  prompt: CheckPrompt | undefined,
+  prompt: SshApprovalPrompt | undefined,
 ): Promise<SshFailure | undefined> {
   let stderr = "";
-  const check = new SshCheck(target.name, () => child.kill("SIGTERM"), prompt);
+  const check = new SshApprovalWatcher(target.name, () => child.kill("SIGTERM"), prompt);
   child.stderr!.setEncoding("utf8").on("data", (chunk: string) => {
     check.read(chunk);
     stderr = (stderr + chunk).slice(-MAX_ERROR_LENGTH);
@@ -121,7 +128,7 @@ async function waitForExit(
     if (check.failure && (killed || status === 255)) return new SshFailure("approval", check.failure);
     return killed === "SIGTERM"
       ? new SshFailure("interrupted", `${target.name} was stopped`)
-      : sshFailure(target, status, stderr);
+      : classifySshFailure(target, status, stderr);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     return new SshFailure(

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
-import { SshCheck, type CheckPrompt } from "./ssh-check";
+import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
 
 /** A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -21,7 +21,7 @@ const MAX_ERROR_LENGTH = 2_000;
  * Marker that separates the script's output from that of shell startup files. sshd runs every command through the
  * user's shell, and zsh always reads .zshenv.
  */
-const OUTPUT_BEGINS = "GVFX_OUTPUT_BEGINS";
+const OUTPUT_START_MARKER = "GVFX_OUTPUT_BEGINS";
 
 export interface SshTarget {
   /** Name of the node, for messages. */
@@ -51,7 +51,7 @@ export class SshFailure extends Error {
   }
 }
 
-export interface ScriptRun {
+export interface RunScriptOptions {
   /**
    * Environment of the ssh process, which locates its agent, home directory and PATH.
    * @default this process's environment
@@ -63,7 +63,7 @@ export interface ScriptRun {
   /** Gets what the login shell's startup files printed, if anything. It is never part of the script's output. */
   readonly onStartupOutput?: (text: string) => void;
   /** How to show a Tailscale SSH approval URL. @default this process's terminal */
-  readonly checkPrompt?: CheckPrompt;
+  readonly checkPrompt?: SshApprovalPrompt;
 }
 
 /**
@@ -128,7 +128,7 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
  * Runs a script with `sh` on the node and returns its lines of output.
  * @throws SshFailure when it did not run to its end
  */
-export async function runScript(target: SshTarget, script: string, options: ScriptRun = {}): Promise<string[]> {
+export async function runScript(target: SshTarget, script: string, options: RunScriptOptions = {}): Promise<string[]> {
   const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));
   try {
     const knownHosts = join(folder, "known_hosts");
@@ -143,7 +143,7 @@ function run(
   target: SshTarget,
   args: readonly string[],
   script: string,
-  { signal, onLine, onStartupOutput, variables, checkPrompt }: ScriptRun,
+  { signal, onLine, onStartupOutput, variables, checkPrompt }: RunScriptOptions,
 ): Promise<string[]> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted) return reject(new SshFailure("interrupted", `${target.name} was not contacted: interrupted`));
@@ -160,7 +160,7 @@ function run(
       for (const pipe of ssh.stdio) pipe?.destroy();
       reject(unapproved() ?? new SshFailure("interrupted", `${target.name} did not answer in time`));
     };
-    const check = new SshCheck(target.name, stop, checkPrompt);
+    const check = new SshApprovalWatcher(target.name, stop, checkPrompt);
     const unapproved = (): SshFailure | undefined =>
       !begun && check.failure ? new SshFailure("approval", check.failure) : undefined;
     signal?.addEventListener("abort", stop, { once: true });
@@ -170,10 +170,10 @@ function run(
     ssh.stderr.setEncoding("utf8").on("data", (chunk: string) => {
       if (!begun) check.read(chunk);
       // Discard everything before the marker: a login banner does not explain a script's failure.
-      stderr = (stderr + chunk).split(`${OUTPUT_BEGINS}\n`).at(-1)!.slice(-MAX_ERROR_LENGTH);
+      stderr = (stderr + chunk).split(`${OUTPUT_START_MARKER}\n`).at(-1)!.slice(-MAX_ERROR_LENGTH);
     });
     createInterface({ input: ssh.stdout }).on("line", (line) => {
-      if (!begun && line === OUTPUT_BEGINS) {
+      if (!begun && line === OUTPUT_START_MARKER) {
         begun = true;
         const startup = lines.splice(0).join("\n");
         if (startup !== "") onStartupOutput?.(startup);
@@ -193,11 +193,11 @@ function run(
     });
     ssh.once("close", (status) => {
       signal?.removeEventListener("abort", stop);
-      if (status !== 0) reject(unapproved() ?? sshFailure(target, status, stderr));
+      if (status !== 0) reject(unapproved() ?? classifySshFailure(target, status, stderr));
       else if (begun) resolve(lines);
       else reject(new SshFailure("other", `the login shell on ${target.name} exited without running the command`));
     });
-    ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_BEGINS}; echo ${OUTPUT_BEGINS} >&2\n${script}`);
+    ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_START_MARKER}; echo ${OUTPUT_START_MARKER} >&2\n${script}`);
     // Keep standard input open only if `onLine` may reply. Otherwise close it, so that the script does not wait for
     // EOF.
     if (!onLine) ssh.stdin.end();
@@ -208,7 +208,7 @@ function run(
  * Has the operator approve pending Tailscale SSH checks before Terraform logs in, whose SSH client cannot show their URL.
  * @throws SshFailure only for a check that was not approved; Terraform reports any other problem
  */
-export async function approveSshChecks(targets: readonly SshTarget[], options: ScriptRun = {}): Promise<void> {
+export async function approveSshChecks(targets: readonly SshTarget[], options: RunScriptOptions = {}): Promise<void> {
   const results = await Promise.allSettled(targets.map((target) => runScript(target, "", options)));
   for (const result of results)
     if (result.status === "rejected" && result.reason instanceof SshFailure && result.reason.reason === "approval")
@@ -229,7 +229,7 @@ export async function runInteractive(
   try {
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
-    const [, ...args] = sshArguments(target, knownHosts, asRoot(command.map(quoted).join(" ")));
+    const [, ...args] = sshArguments(target, knownHosts, wrapWithSudo(command.map(quoted).join(" ")));
     const ssh = spawn(program, [terminal ? "-t" : "-T", ...args], { stdio: "inherit" });
     return await new Promise((resolve, reject) => {
       ssh.once("error", reject);
@@ -244,7 +244,7 @@ export async function runInteractive(
  * Wraps a command to run as root if passwordless sudo is available. The command is passed as an argument, which leaves
  * standard input free.
  */
-export function asRoot(command: string): string {
+export function wrapWithSudo(command: string): string {
   return `sh -c ${quoted('if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null; then exec sudo -n sh -c "$1"; else exec sh -c "$1"; fi')} sh ${quoted(command)}`;
 }
 
@@ -261,7 +261,7 @@ const ERROR_PATTERNS: readonly (readonly [RegExp, SshFailureReason])[] = [
 ];
 
 /** Classifies a failed ssh run by its exit status and error output. @param status null if a signal ended the process */
-export function sshFailure(target: SshTarget, status: number | null, stderr: string): SshFailure {
+export function classifySshFailure(target: SshTarget, status: number | null, stderr: string): SshFailure {
   // Status 255 is ssh's own error; any other status comes from the remote command.
   const reason = status === 255 ? (ERROR_PATTERNS.find(([pattern]) => pattern.test(stderr))?.[1] ?? "other") : "other";
   if (reason === "host-key") {

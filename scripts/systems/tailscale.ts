@@ -1,7 +1,7 @@
 /** Client for Tailscale's API. */
 import { z } from "zod";
 import {
-  json,
+  parseJsonBody,
   request,
   UnexpectedResponse,
   type HttpResponse,
@@ -50,7 +50,7 @@ const tokenSchema = z.object({ access_token: z.string(), scope: z.string().optio
 type AccessToken = z.output<typeof tokenSchema>;
 
 /** Converts HuJSON to JSON by removing comments and trailing commas. headscale returns its policy as it was written. */
-function standardJson(text: string): string {
+function huJsonToJson(text: string): string {
   return text
     .replace(/("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g, "$1")
     .replace(/("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g, "$1");
@@ -95,7 +95,7 @@ export class TailscaleClient {
     if (response.status !== 200 && response.status !== 400)
       throw new UnexpectedResponse(response.status, "Tailscale's policy validation");
     if (response.text.trim() === "") return [];
-    const { message, data } = validationSchema.parse(json(response, "Tailscale's policy validation"));
+    const { message, data } = validationSchema.parse(parseJsonBody(response, "Tailscale's policy validation"));
     if (!message && response.status === 200) return [];
     return [
       message ?? `status ${response.status}`,
@@ -136,7 +136,7 @@ export class TailscaleClient {
     // 404: Tailscale hides a tailnet from clients that may not see it.
     if ([401, 403, 404].includes(response.status)) throw new TailscaleDenied(response.status, what);
     if (response.status !== 200) throw new UnexpectedResponse(response.status, `Tailscale, asked for ${what},`);
-    return json({ ...response, text: standardJson(response.text) }, what);
+    return parseJsonBody({ ...response, text: huJsonToJson(response.text) }, what);
   }
 
   private async send(path: string, options: RequestOptions): Promise<HttpResponse> {
@@ -169,6 +169,6 @@ export class TailscaleClient {
     if (response.status === 400 || response.status === 401 || response.status === 403)
       throw new TailscaleDenied(response.status, "the OAuth client");
     if (response.status !== 200) throw new UnexpectedResponse(response.status, "Tailscale's OAuth service");
-    return tokenSchema.parse(json(response, "Tailscale's OAuth service"));
+    return tokenSchema.parse(parseJsonBody(response, "Tailscale's OAuth service"));
   }
 }

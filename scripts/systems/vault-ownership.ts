@@ -4,7 +4,7 @@
  */
 import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
-import { ifCredentialed, type Connection } from "./connection";
+import { openIfCredentialsSet, type Connection } from "./connection";
 import type { VaultMount } from "./vault";
 
 type VaultSettings = NonNullable<Environment["vault"]>;
@@ -14,15 +14,15 @@ type Mounts = ReadonlyMap<string, VaultMount>;
  * Descriptions that identify the KV mount and the auth method as created by foundation. They are the same in every
  * release.
  */
-export const OWN_KV_MOUNT = "Secrets of tv-goldviewfx";
-export const OWN_AUTH_METHOD = "Workload identities of Nomad";
+export const KV_MOUNT_DESCRIPTION = "Secrets of tv-goldviewfx";
+export const AUTH_METHOD_DESCRIPTION = "Workload identities of Nomad";
 
 export interface VaultConflict {
   readonly problem: string;
   readonly fix: string;
 }
 
-const OTHER_MOUNT = "choose another vault.kvMount in the environment file";
+const CHOOSE_OTHER_MOUNT_FIX = "choose another vault.kvMount in the environment file";
 
 export function kvMountConflict(
   { kvMount, existingKvMount }: VaultSettings,
@@ -38,10 +38,10 @@ export function kvMountConflict(
       : undefined;
   const [path, mount] = found;
   const wrongType = kvTypeConflict(kvMount, path, mount);
-  if (wrongType || existingKvMount || mount.description === OWN_KV_MOUNT) return wrongType;
+  if (wrongType || existingKvMount || mount.description === KV_MOUNT_DESCRIPTION) return wrongType;
   return {
     problem: `the mount ${kvMount} already exists, and foundation did not create it`,
-    fix: `set vault.existingKvMount to true to keep the platform's secrets in it, or ${OTHER_MOUNT}`,
+    fix: `set vault.existingKvMount to true to keep the platform's secrets in it, or ${CHOOSE_OTHER_MOUNT_FIX}`,
   };
 }
 
@@ -54,12 +54,14 @@ export function kvTypeConflict(
   path: string,
   { type, options }: VaultMount,
 ): VaultConflict | undefined {
-  if (path !== kvMount) return { problem: `${kvMount} overlaps the existing mount ${path}`, fix: OTHER_MOUNT };
-  if (type !== "kv") return { problem: `the mount ${kvMount} has type ${type}, not KV version 2`, fix: OTHER_MOUNT };
+  if (path !== kvMount)
+    return { problem: `${kvMount} overlaps the existing mount ${path}`, fix: CHOOSE_OTHER_MOUNT_FIX };
+  if (type !== "kv")
+    return { problem: `the mount ${kvMount} has type ${type}, not KV version 2`, fix: CHOOSE_OTHER_MOUNT_FIX };
   if (options.version === "2") return undefined;
   return {
     problem: `the mount ${kvMount} is KV version 1, which has no check-and-set or history; the platform needs version 2`,
-    fix: `${OTHER_MOUNT}, or upgrade it, which changes the paths of its other clients: vault kv enable-versioning ${kvMount}`,
+    fix: `${CHOOSE_OTHER_MOUNT_FIX}, or upgrade it, which changes the paths of its other clients: vault kv enable-versioning ${kvMount}`,
   };
 }
 
@@ -67,7 +69,7 @@ export function authMethodConflict({ authPath }: VaultSettings, methods: Mounts)
   const found = findOverlap(authPath, methods);
   if (!found) return undefined;
   const [path, { type, description }] = found;
-  if (path === authPath && type === "jwt" && description === OWN_AUTH_METHOD) return undefined;
+  if (path === authPath && type === "jwt" && description === AUTH_METHOD_DESCRIPTION) return undefined;
   return {
     problem: `the auth method ${path} (${type}) already exists, and foundation did not create it`,
     fix: "choose another vault.authPath in the environment file",
@@ -87,7 +89,7 @@ function findOverlap(wanted: string, mounts: Mounts): readonly [string, VaultMou
  */
 export async function refuseVaultConflicts({ env, vault: open }: Connection): Promise<void> {
   const { vault } = env;
-  const client = vault && ifCredentialed(() => open("list mounts"));
+  const client = vault && openIfCredentialsSet(() => open("list mounts"));
   if (!vault || !client) return;
   const [mounts, methods] = await Promise.all([client.mounts(), client.authMethods()]);
   if (!mounts) await client.requireValidToken();

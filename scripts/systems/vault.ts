@@ -4,7 +4,7 @@ import { parseJson } from "../command/json";
 import { RejectedToken } from "./credentials";
 import {
   estimateClockOffset,
-  json,
+  parseJsonBody,
   request,
   requireJson,
   UnexpectedResponse,
@@ -102,7 +102,7 @@ export class VaultClient {
     const sentAt = Date.now();
     const response = await this.send("/v1/sys/health");
     if (!HEALTH_STATUSES.includes(response.status)) throw new UnexpectedResponse(response.status, "Vault's health");
-    const health = healthSchema.parse(json(response, "Vault's health"));
+    const health = healthSchema.parse(parseJsonBody(response, "Vault's health"));
     return {
       initialized: health.initialized,
       sealed: health.sealed,
@@ -158,7 +158,7 @@ export class VaultClient {
     const response = await this.send(`/v1/sys/internal/ui/mounts/${path}`);
     if (response.status === 403) await this.requireValidToken();
     if (response.status !== 200) return undefined;
-    const { data } = mountOfSchema.parse(json(response, `Vault's mount of ${path}`));
+    const { data } = mountOfSchema.parse(parseJsonBody(response, `Vault's mount of ${path}`));
     return { ...data, path: data.path.replace(/\/$/, "") };
   }
 

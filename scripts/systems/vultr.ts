@@ -1,6 +1,13 @@
 /** Client for Vultr's API. The catalog is public; only account resources need a key. */
 import { z } from "zod";
-import { json, request, requireJson, UnexpectedResponse, type HttpResponse, type TransportOptions } from "./http";
+import {
+  parseJsonBody,
+  request,
+  requireJson,
+  UnexpectedResponse,
+  type HttpResponse,
+  type TransportOptions,
+} from "./http";
 
 export const VULTR_API = "https://api.vultr.com";
 
@@ -34,7 +41,8 @@ export class VultrClient {
     const response = await this.get(`regions/${encodeURIComponent(region)}/availability`);
     if (response.status !== 200)
       throw new UnexpectedResponse(response.status, `Vultr, asked for the plans of ${region},`);
-    return z.object({ available_plans: z.array(z.string()) }).parse(json(response, "Vultr's plans")).available_plans;
+    return z.object({ available_plans: z.array(z.string()) }).parse(parseJsonBody(response, "Vultr's plans"))
+      .available_plans;
   }
 
   /** Returns the names of the operating systems, including any duplicates in Vultr's list. */

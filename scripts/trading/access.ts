@@ -4,12 +4,16 @@
  */
 import { listUnfinished } from "../procedure/claims";
 import { openStoredClaims } from "../procedure/open-claims";
-import { gvfxFor } from "../command/invocation";
-import { readGatewayTrading, type GatewayTrading } from "../systems/app/gateway";
-import { apiKillSwitch, sqlKillSwitch, type KillSwitchClient } from "../systems/app/kill-switch";
+import { gvfxInvocation } from "../command/invocation";
+import { readGatewayTradingState, type GatewayTradingState } from "../systems/app/gateway";
+import {
+  createApiKillSwitchClient,
+  createSqlKillSwitchClient,
+  type KillSwitchClient,
+} from "../systems/app/kill-switch";
 import type { Connection } from "../systems/connection";
 import { connectToLegacyHost } from "../systems/legacy/connect";
-import { effectiveValues } from "../systems/legacy/variables";
+import { readEffectiveEnvValues } from "../systems/legacy/variables";
 import { LEGACY } from "../systems/machines";
 import { platformDatabase } from "../systems/platform-postgres";
 import { readSecretValue } from "../systems/secrets";
@@ -21,7 +25,7 @@ const API_TOKEN = "API_TOKEN";
 export interface Gateway {
   readonly node: string;
   readonly tailnetAddress: string;
-  read(): Promise<GatewayTrading>;
+  read(): Promise<GatewayTradingState>;
 }
 
 /** A database with a kill switch, and the clients that reach it, in order of preference. */
@@ -49,14 +53,14 @@ export function tradingAccess(connection: Connection): TradingAccess {
     env.nodes.map(
       ({ name, tailnetAddress }) =>
         async (action, signal) =>
-          apiKillSwitch(url(name, tailnetAddress, env.ports.api), storedToken, side)(action, signal),
+          createApiKillSwitchClient(url(name, tailnetAddress, env.ports.api), storedToken, side)(action, signal),
     );
   const legacyToken = async (signal: AbortSignal): Promise<string | undefined> =>
-    (await effectiveValues(connectToLegacyHost(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
+    (await readEffectiveEnvValues(connectToLegacyHost(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
   // Try the stored API token first. Legacy's token usually equals it, and reading legacy's needs SSH, which is slower.
   const viaLegacy = [storedToken, legacyToken].map((token): KillSwitchClient => async (action, signal) => {
     const address = url(LEGACY, env.legacy.host.tailnetAddress, env.legacy.ports.api);
-    return apiKillSwitch(address, () => token(signal))(action, signal);
+    return createApiKillSwitchClient(address, () => token(signal))(action, signal);
   });
   const { name, clients: viaSql } = restoredDatabase(connection);
   return {
@@ -64,7 +68,7 @@ export function tradingAccess(connection: Connection): TradingAccess {
     gateways: env.nodes.map(({ name: node, tailnetAddress }) => ({
       node,
       tailnetAddress,
-      read: async () => readGatewayTrading(url(node, tailnetAddress, env.ports.api)),
+      read: async () => readGatewayTradingState(url(node, tailnetAddress, env.ports.api)),
     })),
     listDatabases(dataMoved) {
       const platform = { name, clients: [...viaGateways("nomad"), ...viaSql] };
@@ -75,12 +79,12 @@ export function tradingAccess(connection: Connection): TradingAccess {
     async listBlockers() {
       const claims = await openStoredClaims(connection).all();
       const blocking = claims.filter(({ kind }) => kind === "data-move" || kind === "restore");
-      return listUnfinished(blocking, gvfxFor(env.name));
+      return listUnfinished(blocking, gvfxInvocation(env.name));
     },
   };
 }
 
 /** Returns the platform's database with SQL access only, because the API is stopped during a restore. */
 export function restoredDatabase(connection: Connection): AppDatabase {
-  return { name: "platform", clients: [sqlKillSwitch((signal) => platformDatabase(connection, signal))] };
+  return { name: "platform", clients: [createSqlKillSwitchClient((signal) => platformDatabase(connection, signal))] };
 }

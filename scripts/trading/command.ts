@@ -35,12 +35,12 @@ export function tradingCommand(environment: () => Environment, io: TradingDepend
   const run = createActionFactory(environment, io);
   const print = ({ env, printResult }: CommandContext, state: TradingState, text: string): void =>
     printResult({ environment: env.name, verdict: judgeTrading(state), ...state }, text);
-  const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS);
+  const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS_HELP);
   const add = (name: string, description: string, meanings: string): Command =>
     declareExitCodes(command.command(name), { meanings })
       .description(description)
       .option("--json", "print the result as JSON", false)
-      .addHelpText("after", `${CREDENTIALS}\nExit status: ${meanings}.`);
+      .addHelpText("after", `${CREDENTIALS_HELP}\nExit status: ${meanings}.`);
 
   add(
     "halt",
@@ -89,7 +89,7 @@ export function tradingCommand(environment: () => Environment, io: TradingDepend
   return command;
 }
 
-const CREDENTIALS = `
+const CREDENTIALS_HELP = `
 The gateways' layer needs CONSUL_HTTP_TOKEN (the cutover operator's). The kill switch needs API_TOKEN, a token that
 reads it from the secret store, or SSH to the data node. Tokens that are not set come from a local Terraform state.
 See docs/guides/trading-halt.md.`;

@@ -5,7 +5,7 @@
 import { kvPaths } from "../../contracts/kv";
 import { serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { formatRecord, parseRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
+import { formatHaltRecord, parseHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
 import { hedge } from "../command/hedge";
 import type { Connection } from "../systems/connection";
 import { AccessDenied, ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
@@ -54,7 +54,7 @@ export function consulHaltStore(connection: Pick<Connection, "env" | "consul">):
       Promise.all([consul.read(tradingHalt), consul.read(`${evidence}/data-move`)]),
     );
     const [entry, move] = value;
-    return { address, entry, stored: { record: parseRecord(entry?.value), dataMoved: move?.value === "pass" } };
+    return { address, entry, stored: { record: parseHaltRecord(entry?.value), dataMoved: move?.value === "pass" } };
   };
   return {
     read: async () => (await read()).stored,
@@ -65,7 +65,7 @@ export function consulHaltStore(connection: Pick<Connection, "env" | "consul">):
           const { address, entry, stored } = await read();
           const record = change(stored.record);
           if (!record || record === stored.record) return stored;
-          if (await server(address, deadline).write(tradingHalt, formatRecord(record), entry))
+          if (await server(address, deadline).write(tradingHalt, formatHaltRecord(record), entry))
             return { ...stored, record };
           throw new Error(`another client keeps changing ${tradingHalt}`);
         } catch (error) {

@@ -2,7 +2,7 @@
 import { Duration } from "../../contracts/units";
 import { errorMessage } from "../command/format";
 import { hedge } from "../command/hedge";
-import { NoConfiguration, type KillSwitchAction } from "../systems/app/kill-switch";
+import { AgentConfigMissing, type KillSwitchAction } from "../systems/app/kill-switch";
 import { Unreachable } from "../systems/http";
 import type { AppDatabase, Gateway } from "./access";
 import type { HaltStore } from "./halt-store";
@@ -51,7 +51,7 @@ export async function applyToKillSwitch(
     return { database, state: enabled ? "on" : "off", reason, ...orders };
   } catch (failure) {
     const errors: unknown[] = (failure as AggregateError).errors;
-    if (errors.some((error) => error instanceof NoConfiguration))
+    if (errors.some((error) => error instanceof AgentConfigMissing))
       return { database, state: "unused", reason: null, inFlight: 0 };
     return {
       database,

@@ -1,7 +1,7 @@
 /** Halts, resumes and reads trading. Each returns what it observed afterwards, and is safe to repeat. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../contracts/units";
-import { findHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
+import { findActiveHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
 import { UserError } from "../command/errors";
 import { pollUntil } from "../command/poll";
 import type { Gateway, TradingAccess } from "./access";
@@ -40,10 +40,10 @@ export interface HaltOptions {
 
 type ConsulResult = StoredHalt | { readonly error: string };
 
-const settle = (request: Promise<StoredHalt>): Promise<ConsulResult> =>
+const captureConsulError = (request: Promise<StoredHalt>): Promise<ConsulResult> =>
   request.catch((error: unknown) => ({ error: firstLine(error) }));
 
-function toState(
+function buildTradingState(
   consul: ConsulResult,
   gateways: readonly GatewayState[],
   killSwitches: readonly KillSwitchState[],
@@ -51,7 +51,7 @@ function toState(
   const record = "error" in consul ? undefined : consul.record;
   const reasons = killSwitches.map(({ reason }) => reason);
   return {
-    halt: findHalt(record, reasons),
+    halt: findActiveHalt(record, reasons),
     consul:
       "error" in consul ? { state: "unknown", ...consul } : { state: record?.state === "halted" ? "halted" : "open" },
     gateways,
@@ -64,7 +64,7 @@ function toState(
  * @param known Consul's record, if the caller has already read it
  */
 export async function readTrading(access: TradingAccess, known?: ConsulResult): Promise<TradingState> {
-  const consul = known ?? (await settle(access.store.read()));
+  const consul = known ?? (await captureConsulError(access.store.read()));
   const databases = access.listDatabases("dataMoved" in consul && consul.dataMoved);
   const gateways = Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway)));
   const interruptedAfter = gateways.then((states) =>
@@ -73,18 +73,18 @@ export async function readTrading(access: TradingAccess, known?: ConsulResult): 
   const killSwitches = await Promise.all(
     databases.map((database) => applyToKillSwitch(database, { kind: "read" }, interruptedAfter)),
   );
-  return toState(consul, await gateways, killSwitches);
+  return buildTradingState(consul, await gateways, killSwitches);
 }
 
 /** Like {@link readTrading}, but returns undefined without further requests if Consul has no halt. */
 export async function readTradingIfHalted(access: TradingAccess): Promise<TradingState | undefined> {
-  const consul = await settle(access.store.read());
+  const consul = await captureConsulError(access.store.read());
   return "error" in consul || consul.record?.state === "halted" ? readTrading(access, consul) : undefined;
 }
 
 /** Halts trading at the gateways and the kill switch concurrently. An existing halt keeps its time and reason. */
 export async function haltTrading(access: TradingAccess, wanted: Halt, options: HaltOptions): Promise<TradingState> {
-  const storing = settle(
+  const storing = captureConsulError(
     access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...wanted })),
   );
   let interruptedAfter: Duration | undefined;
@@ -101,7 +101,7 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
   const { consulHeadStart } = options.timeouts ?? TIMEOUTS;
   const early = await Promise.race([storing, sleep(consulHeadStart.milliseconds, undefined, { ref: false })]);
   const stored = early && "record" in early ? early : undefined;
-  const halt = findHalt(stored?.record, []) ?? wanted;
+  const halt = findActiveHalt(stored?.record, []) ?? wanted;
   const states = await Promise.all(
     access.listDatabases(stored?.dataMoved ?? false).map(async (database) => {
       const enable = (overwrite = false): Promise<KillSwitchState> =>
@@ -123,7 +123,7 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
   // A slow Consul may reveal only now that legacy shares the database. Legacy's stopped API must then not count as a
   // missing layer.
   const isShared = "dataMoved" in consul && consul.dataMoved;
-  return toState(consul, await draining, isShared && enabled ? [enabled] : states);
+  return buildTradingState(consul, await draining, isShared && enabled ? [enabled] : states);
 }
 
 function awaitGateway(
@@ -177,9 +177,13 @@ export async function resumeTrading(access: TradingAccess, now: Date, timeouts?:
   const reasons = seen.map(({ reason }) => reason);
   const stored = await access.store
     .update((record) => {
-      const halt = findHalt(record, reasons);
+      const halt = findActiveHalt(record, reasons);
       // The resume time must not precede any observed halt, even if another machine's clock is ahead.
-      const times = [now.toISOString(), halt?.since, ...reasons.map((reason) => findHalt(undefined, [reason])?.since)];
+      const times = [
+        now.toISOString(),
+        halt?.since,
+        ...reasons.map((reason) => findActiveHalt(undefined, [reason])?.since),
+      ];
       return halt ? { state: "resumed", ...halt, resumedAt: times.filter(Boolean).sort().at(-1)! } : record;
     })
     .catch(refuse);
@@ -187,5 +191,5 @@ export async function resumeTrading(access: TradingAccess, now: Date, timeouts?:
     Promise.all(access.gateways.map((gateway) => awaitGateway(access, gateway, "open", timeouts))),
     Promise.all(databases.map((database) => applyToKillSwitch(database, { kind: "clear" }))),
   ]);
-  return toState(stored, gateways, killSwitches);
+  return buildTradingState(stored, gateways, killSwitches);
 }

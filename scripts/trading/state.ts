@@ -49,23 +49,23 @@ export interface TradingState {
  */
 export type Verdict = "halted" | "open" | "partial" | "unknown";
 
-function combine(parts: readonly Verdict[]): Verdict {
+function combineVerdicts(parts: readonly Verdict[]): Verdict {
   if (parts.every((part) => part === "open")) return "open";
   if (parts.every((part) => part === "halted")) return "halted";
   return parts.includes("halted") || parts.includes("partial") ? "partial" : "unknown";
 }
 
 export function judgeGateways({ consul, gateways }: TradingState): Verdict {
-  return combine(gateways.map(({ state }) => (state === "down" ? consul.state : state)));
+  return combineVerdicts(gateways.map(({ state }) => (state === "down" ? consul.state : state)));
 }
 
 export function judgeKillSwitches({ killSwitches }: TradingState): Verdict {
   const verdicts = { on: ["halted"], off: ["open"], unknown: ["unknown"], unused: [] } as const;
-  return combine(killSwitches.flatMap(({ state }) => verdicts[state]));
+  return combineVerdicts(killSwitches.flatMap(({ state }) => verdicts[state]));
 }
 
 export function judgeTrading(state: TradingState): Verdict {
-  const verdict = combine([judgeGateways(state), judgeKillSwitches(state)]);
+  const verdict = combineVerdicts([judgeGateways(state), judgeKillSwitches(state)]);
   // A recorded halt counts as partial until every layer enforces it.
   return state.halt && verdict !== "halted" ? "partial" : verdict;
 }

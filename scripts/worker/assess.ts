@@ -3,11 +3,11 @@
  * lease observation into a verdict and its explanation.
  */
 import { JOBS } from "../../contracts/services";
-import type { LeaseSeen, WorkerSeen } from "./read-lease";
+import type { LeaseObservation, WorkerObservation } from "./read-lease";
 import { SIDES, type Side } from "../systems/sides";
 
 /** Command lines to suggest to the operator, formatted for the current environment. */
-export interface Commands {
+export interface LeaseCommandHints {
   readonly status: string;
   readonly why: string;
   readonly deploy: string;
@@ -17,7 +17,7 @@ export interface Commands {
    */
   give(side: Side, stated?: { readonly legacyWorkerStopped: true }): string;
   /** Command that lists the worker processes on the legacy host. It prints nothing if none is running. */
-  readonly seeLegacy: string;
+  readonly listLegacyWorkers: string;
   /** Command that starts the worker on the legacy host. */
   readonly startLegacy: string;
   /** Command that stops the worker on the legacy host, by default through its PID file. */
@@ -63,38 +63,43 @@ export interface LeaseStatus {
   readonly runs: string;
   /** Suggested next steps. Empty if the lease is healthy. */
   readonly next: readonly string[];
-  readonly seen: LeaseSeen;
+  readonly seen: LeaseObservation;
 }
 
-type Judged = Pick<LeaseStatus, "verdict" | "runs" | "next">;
+type LeaseJudgement = Pick<LeaseStatus, "verdict" | "runs" | "next">;
 
-export function assessLease(seen: LeaseSeen, commands: Commands): LeaseStatus {
-  const holder = holderOf(seen);
+export function assessLease(seen: LeaseObservation, commands: LeaseCommandHints): LeaseStatus {
+  const holder = identifyHolder(seen);
   const judged =
-    judgeUnleased(seen, holder, commands) ?? (holder ? judgeHeld(seen, holder, commands) : judgeFree(seen, commands));
+    judgeUnleasedWorkers(seen, holder, commands) ??
+    (holder ? judgeHeldLease(seen, holder, commands) : judgeFreeLease(seen, commands));
   const well = judged.verdict === "held" || judged.verdict === "unleased";
-  return { owner: seen.owner?.value, holder, ...judged, well, mayRun: mayRun(seen), seen };
+  return { owner: seen.owner?.value, holder, ...judged, well, mayRun: describeAllowedWorker(seen), seen };
 }
 
 /**
  * Assesses legacy workers that run without the lease, or returns undefined if none is known. They do not read the owner
  * key, so changing it does not stop them.
  */
-function judgeUnleased(
-  { unleased, owner, workers }: LeaseSeen,
+function judgeUnleasedWorkers(
+  { unleased, owner, workers }: LeaseObservation,
   holder: LeaseHolder | undefined,
-  commands: Commands,
-): Judged | undefined {
+  commands: LeaseCommandHints,
+): LeaseJudgement | undefined {
   if (!unleased || "problem" in unleased || unleased.length === 0) return undefined;
-  const legacys = `the legacy worker, ${unleased.join(", and ")}, without the lease`;
+  const legacyDescription = `the legacy worker, ${unleased.join(", and ")}, without the lease`;
   // Before the first deploy, neither the owner key nor a Nomad worker exists, so legacy counts as the owner.
   if (!holder && unleased.length === 1 && (owner?.value ?? "legacy") === "legacy")
-    return { verdict: "unleased", runs: `${legacys}. ${standby(workers)}`, next: [] };
-  const other = holder && `${holder.side ? workerOf(holder.side) : "an unknown worker"}, which holds the lease, and `;
+    return { verdict: "unleased", runs: `${legacyDescription}. ${describeStandbyWorkers(workers)}`, next: [] };
+  const other =
+    holder && `${holder.side ? workerLabel(holder.side) : "an unknown worker"}, which holds the lease, and `;
   return {
     verdict: "two",
-    runs: `${other ?? ""}${legacys}${holder || unleased.length > 1 ? ": BOTH ARE RUNNING" : `, although it is not allowed to (the owner is ${owner?.value})`}`,
-    next: [`stop the legacy worker: ${commands.stopLegacy}`, `verify that it has stopped: ${commands.seeLegacy}`],
+    runs: `${other ?? ""}${legacyDescription}${holder || unleased.length > 1 ? ": BOTH ARE RUNNING" : `, although it is not allowed to (the owner is ${owner?.value})`}`,
+    next: [
+      `stop the legacy worker: ${commands.stopLegacy}`,
+      `verify that it has stopped: ${commands.listLegacyWorkers}`,
+    ],
   };
 }
 
@@ -102,33 +107,33 @@ function judgeUnleased(
  * Returns whether the lease was acquired under the current owner. The indexes prove it, because acquisition checks the
  * owner key in the same transaction.
  */
-export function takenUnderOwner({ owner, lease }: Pick<LeaseSeen, "owner" | "lease">): boolean {
+export function isHeldUnderCurrentOwner({ owner, lease }: Pick<LeaseObservation, "owner" | "lease">): boolean {
   return owner !== undefined && lease.session !== undefined && lease.index > owner.index;
 }
 
-export function sideOf(value: string | undefined): Side | undefined {
+export function parseSide(value: string | undefined): Side | undefined {
   return SIDES.find((side) => side === value);
 }
 
 /** Returns the name of a side's worker for use in messages, such as "Nomad's worker". */
-export function workerOf(side: Side): string {
+export function workerLabel(side: Side): string {
   return side === "nomad" ? "Nomad's worker" : "the legacy worker";
 }
 
-function mayRun({ owner, names }: LeaseSeen): string {
+function describeAllowedWorker({ owner, names }: LeaseObservation): string {
   if (!owner) return `nobody: the key ${names.owner} does not exist yet`;
-  const side = sideOf(owner.value);
-  if (side) return `${workerOf(side)} (${names.owner} is ${owner.value})`;
+  const side = parseSide(owner.value);
+  if (side) return `${workerLabel(side)} (${names.owner} is ${owner.value})`;
   return owner.value === "nobody"
     ? `nobody (${names.owner} is nobody, set by a rollback or an operator)`
     : `nobody: ${names.owner} is "${owner.value}", which is not a valid owner`;
 }
 
-function holderOf(seen: LeaseSeen): LeaseHolder | undefined {
+function identifyHolder(seen: LeaseObservation): LeaseHolder | undefined {
   const { session, who } = seen.lease;
   if (session === undefined) return undefined;
-  const worker = answering(seen.workers).find(({ state }) => state.session === session);
-  const side = worker ? "nomad" : takenUnderOwner(seen) ? sideOf(seen.owner?.value) : saidSide(who);
+  const worker = respondingWorkers(seen.workers).find(({ state }) => state.session === session);
+  const side = worker ? "nomad" : isHeldUnderCurrentOwner(seen) ? parseSide(seen.owner?.value) : parseHolderSide(who);
   return {
     session,
     side,
@@ -143,17 +148,21 @@ function holderOf(seen: LeaseSeen): LeaseHolder | undefined {
 }
 
 /** Parses the side from the description that a holder stores in the lease key: "nomad on server-1 (allocation ...)". */
-function saidSide(who: string | undefined): Side | undefined {
-  return sideOf(/^(\w+) on /.exec(who ?? "")?.[1]);
+function parseHolderSide(who: string | undefined): Side | undefined {
+  return parseSide(/^(\w+) on /.exec(who ?? "")?.[1]);
 }
 
-function answering(workers: LeaseSeen["workers"]): Extract<WorkerSeen, { state: unknown }>[] {
+function respondingWorkers(workers: LeaseObservation["workers"]): Extract<WorkerObservation, { state: unknown }>[] {
   return "problem" in workers ? [] : workers.flatMap((worker) => ("state" in worker ? [worker] : []));
 }
 
-function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, commands: Commands): Judged {
-  const owner = sideOf(seen.owner?.value);
-  const name = side ? workerOf(side) : "an unknown worker";
+function judgeHeldLease(
+  seen: LeaseObservation,
+  { session, side, worker }: LeaseHolder,
+  commands: LeaseCommandHints,
+): LeaseJudgement {
+  const owner = parseSide(seen.owner?.value);
+  const name = side ? workerLabel(side) : "an unknown worker";
   const on = worker ? ` on ${worker.node} (allocation ${worker.allocation.slice(0, 8)})` : "";
   const since = worker ? `, ${worker.phase} since ${worker.since}` : "";
   const again = [`check again: ${commands.status}`];
@@ -162,14 +171,14 @@ function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, comm
       "The holder notices the new owner within a second and stops its worker; if it cannot reach Consul, it does so before its session expires";
     return {
       verdict: "handing-over",
-      runs: `${name}${on} still holds the lease (session ${session}${since}), acquired under a previous owner. ${soon}; ${ends(seen)}`,
+      runs: `${name}${on} still holds the lease (session ${session}${since}), acquired under a previous owner. ${soon}; ${describeSessionExpiry(seen)}`,
       next: again,
     };
   }
   if (worker) {
     if (worker.phase === "active")
       return { verdict: "held", runs: `${name}${on}${since}: it holds the lease (session ${session})`, next: [] };
-    const reason = answering(seen.workers).find(({ state }) => state.session === session)?.state.reason;
+    const reason = respondingWorkers(seen.workers).find(({ state }) => state.session === session)?.state.reason;
     return worker.phase === "acquiring"
       ? { verdict: "starting", runs: `${name}${on} holds the lease and is about to start`, next: again }
       : {
@@ -183,50 +192,54 @@ function judgeHeld(seen: LeaseSeen, { session, side, worker }: LeaseHolder, comm
       verdict: "unrenewed",
       runs:
         `no registered worker: session ${session} holds the lease, but belongs to none of them. ` +
-        `Either its allocation is stopping and will release the lease, or the session was abandoned: ${ends(seen)}`,
+        `Either its allocation is stopping and will release the lease, or the session was abandoned: ${describeSessionExpiry(seen)}`,
       next: [...again, `if no worker has acquired it by then: ${commands.why}`],
     };
   }
   return {
     verdict: "held",
-    runs: `${name} holds the lease (session ${session}); the worker's state is unknown: ${unasked(seen, side)}. If the worker is down, ${ends(seen)}`,
+    runs: `${name} holds the lease (session ${session}); the worker's state is unknown: ${explainUnknownWorkerState(seen, side)}. If the worker is down, ${describeSessionExpiry(seen)}`,
     next: [],
   };
 }
 
 /** Describes when an unrenewed session expires, and when the lease becomes free. */
-function ends({ session }: LeaseSeen): string {
+function describeSessionExpiry({ session }: LeaseObservation): string {
   if (session === undefined || typeof session === "string" || "problem" in session)
     return "an unrenewed session expires within twice its TTL, and the lease is free after the lock-delay";
   return `an unrenewed session expires at most ${session.ttlSeconds * 2} s after its last renewal, and the lease is free ${session.lockDelaySeconds} s later`;
 }
 
-function unasked({ workers }: LeaseSeen, side: Side | undefined): string {
+function explainUnknownWorkerState({ workers }: LeaseObservation, side: Side | undefined): string {
   if (side !== "nomad") return "the legacy worker is not queried";
   if ("problem" in workers) return workers.problem;
   return workers.flatMap((worker) => ("problem" in worker ? [`${worker.node}: ${worker.problem}`] : [])).join("; ");
 }
 
-function judgeFree(seen: LeaseSeen, commands: Commands): Judged {
-  const nobody = (why: string, ...next: string[]): Judged => ({ verdict: "nobody", runs: `nobody: ${why}`, next });
+function judgeFreeLease(seen: LeaseObservation, commands: LeaseCommandHints): LeaseJudgement {
+  const nobody = (why: string, ...next: string[]): LeaseJudgement => ({
+    verdict: "nobody",
+    runs: `nobody: ${why}`,
+    next,
+  });
   const { owner, workers, names } = seen;
   // A free lease does not prove that legacy's worker is stopped, because it may run without the lease.
   const give = (side: Side): string =>
     side === "nomad"
-      ? `give it to ${workerOf(side)}, once no legacy worker runs (${commands.seeLegacy}): ${commands.give(side, { legacyWorkerStopped: true })}`
-      : `give it to ${workerOf(side)}: ${commands.give(side)}`;
+      ? `give it to ${workerLabel(side)}, once no legacy worker runs (${commands.listLegacyWorkers}): ${commands.give(side, { legacyWorkerStopped: true })}`
+      : `give it to ${workerLabel(side)}: ${commands.give(side)}`;
   if (!owner)
     return nobody(
       `the lease ${names.lease} is free, and no worker acquires it without an owner`,
       `create the key: ${commands.deploy}`,
     );
-  switch (sideOf(owner.value)) {
+  switch (parseSide(owner.value)) {
     case undefined:
       return nobody("the lease is free, and no worker is allowed to acquire it", ...SIDES.map(give));
     case "legacy":
       // Only the lease wrapper acquires the lease. A manually started worker ignores it.
       return nobody(
-        `the lease is free. ${standby(workers)} ${unleasedText(seen)}`,
+        `the lease is free. ${describeStandbyWorkers(workers)} ${describeUnleasedCheck(seen)}`,
         `start the legacy worker: ${commands.startLegacy}`,
         `or ${give("nomad")}`,
       );
@@ -243,7 +256,7 @@ function judgeFree(seen: LeaseSeen, commands: Commands): Judged {
           `check the job in Nomad: ${commands.why}`,
         );
       return nobody(
-        `the lease is free. ${standby(workers)} After a session expires, the lease cannot be acquired until the lock-delay has passed`,
+        `the lease is free. ${describeStandbyWorkers(workers)} After a session expires, the lease cannot be acquired until the lock-delay has passed`,
         `check again: ${commands.status}`,
         `check the job in Nomad: ${commands.why}`,
       );
@@ -251,7 +264,7 @@ function judgeFree(seen: LeaseSeen, commands: Commands): Judged {
   }
 }
 
-function unleasedText({ unleased }: LeaseSeen): string {
+function describeUnleasedCheck({ unleased }: LeaseObservation): string {
   if (!unleased) return "A legacy worker that was started without the lease would not be detected";
   return "problem" in unleased
     ? `The legacy host could not be checked for a worker without the lease (${unleased.problem})`
@@ -259,7 +272,7 @@ function unleasedText({ unleased }: LeaseSeen): string {
 }
 
 /** Describes the state of Nomad's worker allocations while the lease is free. */
-function standby(workers: LeaseSeen["workers"]): string {
+function describeStandbyWorkers(workers: LeaseObservation["workers"]): string {
   if ("problem" in workers || workers.length === 0) return "No Nomad worker is registered.";
   return workers
     .map((worker) =>

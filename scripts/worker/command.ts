@@ -8,17 +8,17 @@ import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
 import { EXIT } from "../command/exit-codes";
 import { openClaims } from "../procedure/open-claims";
-import { refuseForeignApp } from "../systems/foreign-app";
-import { unleasedWorkers } from "../systems/legacy/connect";
+import { refuseExistingAppJobs } from "../systems/existing-app-jobs";
+import { findWorkersWithoutLease } from "../systems/legacy/connect";
 import type { Connection } from "../systems/connection";
 import { assessLease } from "./assess";
-import { unasked } from "./explain";
-import { GIVE_TIMEOUT, giveWorker, type GiveResult } from "./give";
-import { leaseAccess, leaseCommands, type LeaseAccess } from "./lease-access";
-import { LEGACY_STOPPED } from "./legacy-proof";
+import { explainLeaseQueryError } from "./query-errors";
+import { HANDOVER_TIMEOUT, handOverWorker, type HandoverResult } from "./handover";
+import { leaseAccess, leaseCommandHints, type LeaseAccess } from "./lease-access";
+import { LEGACY_STOPPED_FLAG } from "./legacy-stop-guard";
 import { readLease } from "./read-lease";
 import { SIDES, type Side } from "../systems/sides";
-import { alarmOf, textGiven, textLease } from "./text";
+import { formatLeaseAlarm, formatHandoverResult, formatLeaseStatus } from "./text";
 
 export interface LeaseDependencies extends CommandIo {
   /** Creates the clients for the lease. @default the environment's real clients */
@@ -28,13 +28,13 @@ export interface LeaseDependencies extends CommandIo {
 }
 
 export function leaseCommand(environment: () => Environment, io: LeaseDependencies = {}): Command {
-  const { access = leaseAccess, unleased = unleasedWorkers } = io;
+  const { access = leaseAccess, unleased = findWorkersWithoutLease } = io;
   const explain = async (error: unknown, { connection }: CommandContext): Promise<string> =>
-    error instanceof UserError ? error.message : unasked(error, () => access(connection));
+    error instanceof UserError ? error.message : explainLeaseQueryError(error, () => access(connection));
   const run = createActionFactory(environment, io, { explain });
   const command = new Command("lease")
     .description("inspect the worker lease, or hand the worker over between legacy and Nomad")
-    .addHelpText("after", CREDENTIALS);
+    .addHelpText("after", CREDENTIALS_HELP);
 
   command
     .command("status")
@@ -48,10 +48,10 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
     .action(
       run(async ({ env, connection, printResult }) => {
         const { sources, address } = access(connection);
-        const status = assessLease(await readLease(sources, () => unleased(connection)), leaseCommands(env));
+        const status = assessLease(await readLease(sources, () => unleased(connection)), leaseCommandHints(env));
         printResult(
           { environment: env.name, ...status },
-          [alarmOf(status), `Worker lease in "${env.name}" (Consul at ${address})`, textLease(status)]
+          [formatLeaseAlarm(status), `Worker lease in "${env.name}" (Consul at ${address})`, formatLeaseStatus(status)]
             .filter(Boolean)
             .join("\n"),
         );
@@ -68,10 +68,10 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
     .addOption(
       new Option("--timeout <duration>", "how long to wait for the new owner, for example 90s")
         .argParser(parseDuration)
-        .default(GIVE_TIMEOUT, GIVE_TIMEOUT.toString()),
+        .default(HANDOVER_TIMEOUT, HANDOVER_TIMEOUT.toString()),
     )
     .option(
-      LEGACY_STOPPED,
+      LEGACY_STOPPED_FLAG,
       "confirm that no legacy worker runs without the lease; required for nomad unless legacy holds the lease",
       false,
     )
@@ -94,11 +94,11 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
           { timeout, legacyWorkerStopped }: { readonly timeout: Duration; readonly legacyWorkerStopped: boolean },
         ) => {
           const { sources, address } = access(connection);
-          const commands = leaseCommands(env);
+          const commands = leaseCommandHints(env);
           const say = json ? () => undefined : write;
           say(`Handing the worker of "${env.name}" over to ${to} (Consul at ${address})`);
-          if (to === "nomad" && env.nomad.adopt) await refuseForeignApp(env, connection.nomad("cutover-operator"));
-          const result = await giveWorker(sources, to, {
+          if (to === "nomad" && env.nomad.adopt) await refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
+          const result = await handOverWorker(sources, to, {
             commands,
             legacyWorkerStopped,
             claim: () => openClaims(connection, say).take(`give-${to}`),
@@ -108,8 +108,10 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
             say,
           });
           const lastError = result.outcome === "not-taken" ? { lastError: result.lastError?.message } : {};
-          printResult({ environment: env.name, to, ...result, ...lastError }, () => textGiven(result, to, commands));
-          return statusOf(result);
+          printResult({ environment: env.name, to, ...result, ...lastError }, () =>
+            formatHandoverResult(result, to, commands),
+          );
+          return handoverExitCode(result);
         },
         { explain, interrupt: {} },
       ),
@@ -117,11 +119,11 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
   return command;
 }
 
-function statusOf({ outcome }: GiveResult): number {
+function handoverExitCode({ outcome }: HandoverResult): number {
   if (outcome === "interrupted") return EXIT.interrupted;
   return outcome === "given" || outcome === "already" ? EXIT.ok : EXIT.failed;
 }
 
-const CREDENTIALS = `
+const CREDENTIALS_HELP = `
 Reads CONSUL_HTTP_TOKEN (the cutover operator's), CONSUL_CACERT (PEM file), and CONSUL_HTTP_ADDR to override the
 environment's Consul address. The lab (GVFX_ENV=lab) needs none: its credentials come from its Terraform state.`;

@@ -3,14 +3,14 @@ import { z } from "zod";
 import { kvPaths } from "../../contracts/kv";
 import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
-import { gvfxFor } from "../command/invocation";
+import { gvfxInvocation } from "../command/invocation";
 import type { Connection } from "../systems/connection";
 import { commandHints } from "../systems/connect";
 import { findProcessCommand } from "../systems/legacy/processes";
-import { PROGRAMS } from "../systems/legacy/types";
-import type { Commands } from "./assess";
+import { WRITER_ENTRY_FILES } from "../systems/legacy/types";
+import type { LeaseCommandHints } from "./assess";
 import { LeaseConsul } from "./consul";
-import { LEGACY_STOPPED } from "./legacy-proof";
+import { LEGACY_STOPPED_FLAG } from "./legacy-stop-guard";
 import type { LeaseSources, WorkerState } from "./sources";
 
 export interface LeaseAccess {
@@ -36,7 +36,7 @@ const stateSchema = z.object({
 });
 
 /** Parses the response of a worker's /state endpoint. */
-export function workerState(body: unknown): WorkerState {
+export function parseWorkerState(body: unknown): WorkerState {
   const state = stateSchema.parse(body);
   const { phase, since, reason = null, session = null, remainingMs = null, childPid = null } = state;
   const { publicAddress: address, publicAddressExpected: expected = null } = state;
@@ -65,7 +65,7 @@ export function leaseAccess(connection: Connection): LeaseAccess {
       session: (id) => consul.session(id),
       workers: () => consul.workers(),
       setOwner: (to, index) => consul.setOwner(to, index),
-      workerState: async (worker) => workerState(await connection.workerState(worker)),
+      workerState: async (worker) => parseWorkerState(await connection.workerState(worker)),
     },
     address: addresses[0],
     caVariable,
@@ -74,8 +74,8 @@ export function leaseAccess(connection: Connection): LeaseAccess {
 }
 
 /** Returns the command lines to suggest for an environment's lease problems. */
-export function leaseCommands(env: Environment): Commands {
-  const gvfx = gvfxFor(env.name);
+export function leaseCommandHints(env: Environment): LeaseCommandHints {
+  const gvfx = gvfxInvocation(env.name);
   const help = commandHints(env);
   const { pidFiles, commands } = env.legacy;
   const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoted(env.legacy.checkout);
@@ -85,15 +85,15 @@ export function leaseCommands(env: Environment): Commands {
     status: `${gvfx} lease status`,
     why: help.job("gvfx-worker"),
     deploy: help.deployStack("cutover"),
-    give: (side, stated) => `${gvfx} lease give ${side}${stated ? ` ${LEGACY_STOPPED}` : ""}`,
-    // `seeLegacy` searches by PID file and by name, because the app's stop script removes the PID before the worker has
+    give: (side, stated) => `${gvfx} lease give ${side}${stated ? ` ${LEGACY_STOPPED_FLAG}` : ""}`,
+    // `listLegacyWorkers` searches by PID file and by name, because the app's stop script removes the PID before the worker has
     // exited. Brackets in the name pattern keep the search from matching its own shell.
     startLegacy: help.onLegacy(`cd ${checkout} && ${startWorker}`),
     stopLegacy: help.onLegacy(
       commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,
     ),
-    seeLegacy: help.onLegacy(
-      `ps -ww -o pid,args -p "$(cat ${checkout}/${pidFiles.worker})" 2>/dev/null; ${findProcessCommand(PROGRAMS.worker)}`,
+    listLegacyWorkers: help.onLegacy(
+      `ps -ww -o pid,args -p "$(cat ${checkout}/${pidFiles.worker})" 2>/dev/null; ${findProcessCommand(WRITER_ENTRY_FILES.worker)}`,
     ),
   };
 }

@@ -7,13 +7,13 @@ import type { LeaseKeys, LeaseSources, SessionDetails, WorkerState } from "./sou
 import type { RegisteredWorker } from "../systems/connection";
 
 /** A registered worker, with either its reported state or the reason why it could not be queried. */
-export type WorkerSeen = RegisteredWorker & ({ readonly state: WorkerState } | { readonly problem: string });
+export type WorkerObservation = RegisteredWorker & ({ readonly state: WorkerState } | { readonly problem: string });
 
-export interface LeaseSeen extends LeaseKeys {
+export interface LeaseObservation extends LeaseKeys {
   readonly names: LeaseSources["keys"];
   /** The holder's session, or the reason why it could not be read. Undefined while the lease is free. */
   readonly session: SessionDetails | "gone" | "hidden" | { readonly problem: string } | undefined;
-  readonly workers: readonly WorkerSeen[] | { readonly problem: string };
+  readonly workers: readonly WorkerObservation[] | { readonly problem: string };
   /**
    * Workers on the legacy host that run without the lease, and are therefore invisible in Consul. Undefined if the host
    * was not checked.
@@ -25,45 +25,48 @@ export interface LeaseSeen extends LeaseKeys {
  * Lists the workers on the legacy host that run without the lease.
  * @throws Error if the host cannot be inspected
  */
-export type SeeUnleased = () => Promise<readonly string[]>;
+export type UnleasedWorkerLister = () => Promise<readonly string[]>;
 
 /**
  * The keys and the session are read in separate requests, so the read is repeated if a handover occurs between them.
  */
-const LOOKS = 3;
+const MAX_READ_ATTEMPTS = 3;
 
 /**
  * Reads the current state of the lease and the workers.
  * @throws Error if the keys cannot be read
  */
-export async function readLease(sources: LeaseSources, seeUnleased?: SeeUnleased): Promise<LeaseSeen> {
-  const [seen, unleased] = await Promise.all([lookAtConsul(sources), seeUnleased && orProblem(seeUnleased)]);
+export async function readLease(sources: LeaseSources, seeUnleased?: UnleasedWorkerLister): Promise<LeaseObservation> {
+  const [seen, unleased] = await Promise.all([
+    readLeaseFromConsul(sources),
+    seeUnleased && captureProblem(seeUnleased),
+  ]);
   return { ...seen, ...(unleased ? { unleased } : {}) };
 }
 
-async function lookAtConsul(sources: LeaseSources): Promise<LeaseSeen> {
-  for (let left = LOOKS; ; left -= 1) {
-    const [keys, workers] = await Promise.all([sources.readKeys(), workersSeen(sources)]);
+async function readLeaseFromConsul(sources: LeaseSources): Promise<LeaseObservation> {
+  for (let left = MAX_READ_ATTEMPTS; ; left -= 1) {
+    const [keys, workers] = await Promise.all([sources.readKeys(), observeWorkers(sources)]);
     const { session: id } = keys.lease;
-    const session = id === undefined ? undefined : await orProblem(() => sources.session(id));
+    const session = id === undefined ? undefined : await captureProblem(() => sources.session(id));
     if (session !== "gone" || left === 1) return { names: sources.keys, ...keys, session, workers };
   }
 }
 
-async function workersSeen(sources: LeaseSources): Promise<LeaseSeen["workers"]> {
-  const registered = await orProblem(() => sources.workers());
+async function observeWorkers(sources: LeaseSources): Promise<LeaseObservation["workers"]> {
+  const registered = await captureProblem(() => sources.workers());
   if ("problem" in registered) return registered;
   return Promise.all(
-    registered.map(async (worker): Promise<WorkerSeen> => {
-      const state = await orProblem(() => sources.workerState(worker));
+    registered.map(async (worker): Promise<WorkerObservation> => {
+      const state = await captureProblem(() => sources.workerState(worker));
       return { ...worker, ...("problem" in state ? state : { state }) };
     }),
   );
 }
 
-async function orProblem<T>(ask: () => Promise<T>): Promise<T | { readonly problem: string }> {
+async function captureProblem<T>(request: () => Promise<T>): Promise<T | { readonly problem: string }> {
   try {
-    return await ask();
+    return await request();
   } catch (error) {
     return { problem: error instanceof z.ZodError ? "unexpected response" : (error as Error).message };
   }

@@ -1,19 +1,19 @@
 /** Formats the lease's status and a handover's result for the operator. */
-import { workerOf, type Commands, type LeaseStatus } from "./assess";
+import { workerLabel, type LeaseCommandHints, type LeaseStatus } from "./assess";
 import { formatTable, formatElapsed } from "../command/format";
-import type { GiveResult } from "./give";
-import { LEGACY_STOPPED, textUnproven } from "./legacy-proof";
+import type { HandoverResult } from "./handover";
+import { LEGACY_STOPPED_FLAG, formatLegacyStopUnconfirmed } from "./legacy-stop-guard";
 import { SIDES, type Side } from "../systems/sides";
 
 /** Returns a warning headline if two workers or no worker is running, and otherwise undefined. */
-export function alarmOf({ verdict, owner, seen: { unleased } }: LeaseStatus): string | undefined {
+export function formatLeaseAlarm({ verdict, owner, seen: { unleased } }: LeaseStatus): string | undefined {
   if (verdict === "two") return "TWO WORKERS RUN, or one runs that is not allowed to:";
   // Before a cutover, legacy's worker runs without the lease, and this operator may lack access to its host to see it.
   const mayRunUnseen = owner === undefined || (owner === "legacy" && (!unleased || "problem" in unleased));
   return verdict === "nobody" && !mayRunUnseen ? "NO WORKER RUNS:" : undefined;
 }
 
-export function textLease({ mayRun, runs, next, seen, well }: LeaseStatus): string {
+export function formatLeaseStatus({ mayRun, runs, next, seen, well }: LeaseStatus): string {
   const rows: readonly (readonly [string, string])[] = [
     ["may run", mayRun],
     ["runs", runs],
@@ -76,12 +76,12 @@ function workerRows({ workers }: LeaseStatus["seen"]): [string, string][] {
 }
 
 /** Formats the result of a handover. @param to the side that was to receive the worker */
-export function textGiven(result: GiveResult, to: Side, commands: Commands): string {
+export function formatHandoverResult(result: HandoverResult, to: Side, commands: LeaseCommandHints): string {
   const other = SIDES.find((side) => side !== to)!;
-  const back = `${commands.give(other)}${other === "nomad" ? ` (with ${LEGACY_STOPPED}, once no legacy worker runs)` : ""}`;
+  const back = `${commands.give(other)}${other === "nomad" ? ` (with ${LEGACY_STOPPED_FLAG}, once no legacy worker runs)` : ""}`;
   switch (result.outcome) {
     case "already":
-      return `${workerOf(to)} already holds the lease, and the owner is ${to}; nothing was changed.`;
+      return `${workerLabel(to)} already holds the lease, and the owner is ${to}; nothing was changed.`;
     case "given": {
       const released =
         result.releasedAfterMs === undefined
@@ -92,7 +92,7 @@ export function textGiven(result: GiveResult, to: Side, commands: Commands): str
         : `The owner was already ${to}; nothing was changed. ${result.status.runs}, after ${formatElapsed(result.tookMs)} of waiting.`;
     }
     case "refused":
-      if (result.why === "legacy-unproven") return textUnproven(result.status, commands);
+      if (result.why === "legacy-unproven") return formatLegacyStopUnconfirmed(result.status, commands);
       if (result.why === "legacy-runs")
         return [
           `Nothing was changed: the legacy worker runs without the lease, ${result.workers.join(", ")}, and would run alongside Nomad's.`,
@@ -111,7 +111,7 @@ export function textGiven(result: GiveResult, to: Side, commands: Commands): str
         : "Interrupted; nothing was changed.";
     case "not-taken":
       return [
-        `${workerOf(to)} has not acquired the lease within ${formatElapsed(result.waitedMs)}. The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}; it is not reverted automatically.`,
+        `${workerLabel(to)} has not acquired the lease within ${formatElapsed(result.waitedMs)}. The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}; it is not reverted automatically.`,
         ...(result.status ? [`  may run  ${result.status.mayRun}`, `  runs     ${result.status.runs}`] : []),
         ...(result.lastError ? [`  the last Consul query failed: ${result.lastError.message}`] : []),
         ...(result.status?.next ?? []).map((line) => `  ${line}`),

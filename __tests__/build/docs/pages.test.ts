@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { docsCommand } from "../../../scripts/build/docs/command";
-import { addressesOf, FOUNDATION_ROWS, rowAddresses } from "../../../scripts/build/docs/foundation";
+import { listStackAddresses, FOUNDATION_ROWS, rowAddresses } from "../../../scripts/build/docs/foundation";
 import { renderHeadlineFigures } from "../../../scripts/build/docs/readme";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -26,7 +26,7 @@ test("generated pages are up to date, and a stale one is reported", async () => 
 });
 
 test("each address that docs/reference/foundation.md names is in the synthesized stack", () => {
-  const all = new Set(addressesOf(foundation));
+  const all = new Set(listStackAddresses(foundation));
   const named = [...read("docs/reference/foundation.md").matchAll(/`((?:data\.)?[a-z_]+\.[\w-]+)`/g)].map(
     ([, address]) => address,
   );
@@ -35,10 +35,10 @@ test("each address that docs/reference/foundation.md names is in the synthesized
 });
 
 test("each row of the foundation table has a resource address, and each address has a row", () => {
-  const all = addressesOf(foundation);
+  const all = listStackAddresses(foundation);
   for (const row of FOUNDATION_ROWS)
-    expect([row.thing, rowAddresses(row, all).length]).toEqual([row.thing, expect.any(Number)]);
-  expect(FOUNDATION_ROWS.filter((row) => rowAddresses(row, all).length === 0).map((row) => row.thing)).toEqual([]);
+    expect([row.component, rowAddresses(row, all).length]).toEqual([row.component, expect.any(Number)]);
+  expect(FOUNDATION_ROWS.filter((row) => rowAddresses(row, all).length === 0).map((row) => row.component)).toEqual([]);
   expect(all.filter((address) => !FOUNDATION_ROWS.some((row) => rowAddresses(row, all).includes(address)))).toEqual([]);
 });
 

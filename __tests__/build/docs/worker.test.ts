@@ -6,8 +6,8 @@ import { loadEnvironment } from "../../../environments/load";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { INEQUALITIES } from "../../../environments/singleton/inequalities";
-import { SETTINGS } from "../../../scripts/build/docs/worker-settings";
-import { drillMargins, withTables, workerPage, workerTables } from "../../../scripts/build/docs/worker";
+import { WORKER_SETTING_ROWS } from "../../../scripts/build/docs/worker-settings";
+import { readDrillMargins, replaceMarkedTables, workerPage, workerTables } from "../../../scripts/build/docs/worker";
 import { environment } from "../../jobs/worked-example";
 import { keepMeasurements } from "../../../scripts/build/docs/drill";
 
@@ -39,11 +39,11 @@ test("each environment has its own margins and values", () => {
 });
 
 test("every value of the lease section is a setting, and the place that sets it exists", () => {
-  expect(SETTINGS.map(({ name }) => name)).toEqual(
+  expect(WORKER_SETTING_ROWS.map(({ name }) => name)).toEqual(
     expect.arrayContaining(Object.keys(environment.lease).map((name) => `lease.${name}`)),
   );
-  for (const { where } of SETTINGS) expect([where, existsSync(join(root, where))]).toEqual([where, true]);
-  for (const row of SETTINGS)
+  for (const { where } of WORKER_SETTING_ROWS) expect([where, existsSync(join(root, where))]).toEqual([where, true]);
+  for (const row of WORKER_SETTING_ROWS)
     expect([row.name, row.value(environment)]).not.toContainEqual(expect.stringMatching(/undefined|^$/));
 });
 
@@ -55,10 +55,10 @@ test("the lab shares the values that the page shows", () => {
 
 test("only the text between the markers is replaced, and a page without them is refused", () => {
   const page = "before\n<!-- a: made by npm run docs -->\nold\n<!-- end of a -->\nafter\n";
-  expect(withTables(page, { a: "new" })).toBe(
+  expect(replaceMarkedTables(page, { a: "new" })).toBe(
     "before\n<!-- a: made by npm run docs -->\nnew\n<!-- end of a -->\nafter\n",
   );
-  expect(() => withTables(page, { b: "new" })).toThrow(/<!-- b: made by npm run docs -->/);
+  expect(() => replaceMarkedTables(page, { b: "new" })).toThrow(/<!-- b: made by npm run docs -->/);
   expect(workerPage(environment)).toContain("## Limits of the guarantee");
 });
 
@@ -66,14 +66,14 @@ test("the drill's report is read, and a malformed one is an error", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-drill-"));
   try {
     const file = join(folder, "drill.json");
-    expect(drillMargins(file)).toEqual({});
+    expect(readDrillMargins(file)).toEqual({});
     writeFileSync(
       file,
       JSON.stringify({ margins: { "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } }, environment: "lab" }),
     );
-    expect(drillMargins(file)).toEqual({ "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } });
+    expect(readDrillMargins(file)).toEqual({ "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } });
     writeFileSync(file, JSON.stringify({ margins: { "take-over": { measuredMs: "33 s" } } }));
-    expect(() => drillMargins(file)).toThrow();
+    expect(() => readDrillMargins(file)).toThrow();
   } finally {
     rmSync(folder, { recursive: true });
   }

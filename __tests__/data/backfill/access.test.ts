@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import { apiAddresses, backfillAccess, runTimeout } from "../../../scripts/data/backfill/backfill-access";
+import { apiAddresses, backfillAccess, ingestionRunTimeout } from "../../../scripts/data/backfill/backfill-access";
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { problem } from "../../command/problem";
 import { environment as production } from "../../jobs/worked-example";
@@ -64,8 +64,8 @@ test("the health check and the backfill name their side, so that a gateway does 
 });
 
 test("the run timeout is the app's configured value, or the app's default", () => {
-  expect(runTimeout(production)).toEqual(Duration.minutes(30));
+  expect(ingestionRunTimeout(production)).toEqual(Duration.minutes(30));
   expect(
-    runTimeout({ ...production, tuning: { ...production.tuning, api: { INGESTION_RUN_TIMEOUT_MIN: "45" } } }),
+    ingestionRunTimeout({ ...production, tuning: { ...production.tuning, api: { INGESTION_RUN_TIMEOUT_MIN: "45" } } }),
   ).toEqual(Duration.minutes(45));
 });

@@ -5,10 +5,10 @@ import { Duration } from "../../../contracts/units";
 import { edited } from "../../environments/edit";
 import {
   assessCandles,
-  assessTimes,
-  windowOf,
+  assessTimedFeed,
+  coverageWindow,
   type CoverageSettings,
-  type Reading,
+  type TimestampReading,
 } from "../../../scripts/data/backfill/assess";
 import { type Gap, type Series } from "../../../scripts/data/backfill/report";
 import { worstVerdict } from "../../../scripts/command/verdict";
@@ -27,14 +27,14 @@ function grid(stepMs: number, from: number): number[] {
   return Array.from({ length: Math.floor((NOW - first) / stepMs) + 1 }, (_, i) => first + i * stepMs);
 }
 const candles = (interval: string, stepMs: number): number[] =>
-  grid(stepMs, windowOf("candles", settings, NOW, interval).from);
-const whole = (): Map<string, Reading> =>
-  new Map<string, Reading>([
+  grid(stepMs, coverageWindow("candles", settings, NOW, interval).from);
+const whole = (): Map<string, TimestampReading> =>
+  new Map<string, TimestampReading>([
     ["1m", candles("1m", MINUTE)],
     ["1h", candles("1h", 60 * MINUTE)],
   ]);
 const every = (stepMs: number, feed: "ticker" | "funding"): number[] =>
-  grid(stepMs, windowOf(feed, settings, NOW).from);
+  grid(stepMs, coverageWindow(feed, settings, NOW).from);
 
 test("a full day of candles in every interval passes", () => {
   expect(assessCandles("BTC-USDT", whole(), settings, NOW)).toMatchObject({
@@ -50,7 +50,7 @@ test("a full day of candles in every interval passes", () => {
 /** Planted candle defects, each with the only interval that must be reported and the expected finding. */
 const DEFECTS: readonly (readonly [
   string,
-  (readings: Map<string, Reading>) => void,
+  (readings: Map<string, TimestampReading>) => void,
   "fail" | "inconclusive",
   string,
   Partial<Series> | undefined,
@@ -104,7 +104,7 @@ test.each(DEFECTS)("%s", (_, plant, verdict, interval, found) => {
 test("a failure together with an inconclusive result is a failure, and both are reported", () => {
   const cell = assessCandles(
     "BTC-USDT",
-    new Map<string, Reading>([
+    new Map<string, TimestampReading>([
       ["1m", []],
       ["1h", { unread: "away" }],
     ]),
@@ -119,7 +119,7 @@ test("a failure together with an inconclusive result is a failure, and both are 
 });
 
 test("an interval as long as the window is checked over two candles", () => {
-  const month = windowOf("candles", settings, NOW, "1M");
+  const month = coverageWindow("candles", settings, NOW, "1M");
   expect(NOW - month.from).toBeGreaterThan(60 * 24 * 3_600_000);
   const cell = assessCandles(
     "BTC-USDT",
@@ -129,22 +129,24 @@ test("an interval as long as the window is checked over two candles", () => {
   );
   expect(cell.verdict).toBe("pass");
   expect(assessCandles("BTC-USDT", new Map([["1M", [Date.parse("2026-02-01")]]]), settings, NOW).verdict).toBe("pass");
-  expect(assessCandles("BTC-USDT", new Map<string, Reading>([["1M", []]]), settings, NOW).verdict).toBe("fail");
+  expect(assessCandles("BTC-USDT", new Map<string, TimestampReading>([["1M", []]]), settings, NOW).verdict).toBe(
+    "fail",
+  );
 });
 
 test("a feed without history is judged by its longest silence", () => {
-  expect(assessTimes("BTC-USDT", "ticker", every(5_000, "ticker"), settings, NOW)).toMatchObject({
+  expect(assessTimedFeed("BTC-USDT", "ticker", every(5_000, "ticker"), settings, NOW)).toMatchObject({
     verdict: "pass",
     table: "bingx_tickers",
   });
   const quiet = every(5_000, "ticker").filter((time) => time < NOW - 70_000 || time > NOW - 30_000);
-  expect(assessTimes("BTC-USDT", "ticker", quiet, settings, NOW)).toMatchObject({
+  expect(assessTimedFeed("BTC-USDT", "ticker", quiet, settings, NOW)).toMatchObject({
     verdict: "fail",
     reasons: [expect.stringMatching(/ 50 s, .* 30 s, /)],
     series: [{ gapCount: 1, longestSilenceMs: 50_000 }],
   });
   expect(
-    assessTimes(
+    assessTimedFeed(
       "BTC-USDT",
       "ticker",
       every(5_000, "ticker").filter((time) => time < NOW - 40_000),
@@ -152,12 +154,12 @@ test("a feed without history is judged by its longest silence", () => {
       NOW,
     ).verdict,
   ).toBe("fail");
-  expect(assessTimes("BTC-USDT", "ticker", [], settings, NOW)).toMatchObject({
+  expect(assessTimedFeed("BTC-USDT", "ticker", [], settings, NOW)).toMatchObject({
     verdict: "fail",
     reasons: [expect.stringMatching(/ 3 min$/)],
     series: [{ rows: 0 }],
   });
-  expect(assessTimes("BTC-USDT", "ticker", { unread: "away" }, settings, NOW)).toMatchObject({
+  expect(assessTimedFeed("BTC-USDT", "ticker", { unread: "away" }, settings, NOW)).toMatchObject({
     verdict: "inconclusive",
     reasons: ["away"],
     series: [],
@@ -167,8 +169,8 @@ test("a feed without history is judged by its longest silence", () => {
 test("funding is judged over the history, in steps of eight hours", () => {
   const settlements = every(8 * 3_600_000, "funding");
   expect(settlements).toHaveLength(3);
-  expect(assessTimes("BTC-USDT", "funding", settlements, settings, NOW).verdict).toBe("pass");
-  expect(assessTimes("BTC-USDT", "funding", settlements.toSpliced(1, 1), settings, NOW)).toMatchObject({
+  expect(assessTimedFeed("BTC-USDT", "funding", settlements, settings, NOW).verdict).toBe("pass");
+  expect(assessTimedFeed("BTC-USDT", "funding", settlements.toSpliced(1, 1), settings, NOW)).toMatchObject({
     verdict: "fail",
     series: [{ gapCount: 1, longestSilenceMs: 16 * 3_600_000 }],
   });
@@ -202,5 +204,5 @@ test.each(PLANTED)("the environment is refused for %s", (_, edits, message) => {
 });
 
 test("an alias without rows fails like any other pair", () => {
-  expect(assessTimes("Gold-USDT", "ticker", [], coverage, NOW).verdict).toBe("fail");
+  expect(assessTimedFeed("Gold-USDT", "ticker", [], coverage, NOW).verdict).toBe("fail");
 });

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
-import { appApi } from "../../../scripts/systems/app/ingestion";
+import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfill } from "../../../scripts/data/backfill/backfill";
-import { OtherDatabase } from "../../../scripts/data/backfill/call";
-import { convexCalls } from "../../../scripts/systems/convex/queries";
+import { DatabaseMismatchError } from "../../../scripts/data/backfill/ingest-call";
+import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
 import { openJournal, type PairResult } from "../../../scripts/data/backfill/journal";
 import { LOCK_FEED, type MarketData } from "../../../scripts/data/backfill/market-data";
@@ -49,7 +49,7 @@ interface Circumstances {
 /** Runs the backfill once, like a new process. The clock advances only during waits. */
 async function run({
   on = platform,
-  data = convexMarketData(convexCalls(on.convex, undefined, Duration.ms(1))),
+  data = convexMarketData(createConvexQueryClient(on.convex, undefined, Duration.ms(1))),
   token = TOKEN,
   pairs = SCOPE.pairs,
   maxCalls = 5,
@@ -60,7 +60,7 @@ async function run({
 }: Circumstances = {}): Promise<PairResult[]> {
   const journal = openJournal(folder, { ...SCOPE, pairs });
   let clock = 0;
-  const api = appApi(on.api, token);
+  const api = createIngestionClient(on.api, token);
   const ingest: typeof api.ingest = async (...args) => {
     await onCall?.();
     return api.ingest(...args);
@@ -140,7 +140,7 @@ test("a call that never arrived is reported, the other pairs continue, and the n
 
 test("after a kill during a call, the next run looks up that call's outcome before it makes another", async () => {
   const stop = new AbortController();
-  const data = convexMarketData(convexCalls(platform.convex, undefined, Duration.ms(1)));
+  const data = convexMarketData(createConvexQueryClient(platform.convex, undefined, Duration.ms(1)));
   const running = run({ signal: stop.signal });
   while (platform.calls.length === 0) await setImmediate();
   stop.abort();
@@ -184,7 +184,7 @@ describe("beside a worker that holds the lock most of the time", () => {
   test("it calls within the gap between two cycles, although reading the database's clock takes longer", async () => {
     const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(3));
     await worker.advance(Duration.seconds(4));
-    const data = convexMarketData(convexCalls(platform.convex));
+    const data = convexMarketData(createConvexQueryClient(platform.convex));
     const slowNow = (): Promise<number> => worker.advance(Duration.ms(750)).then(data.now);
     const results = await run({ data: { ...data, now: slowNow }, onWait: (time) => worker.advance(time) });
     expect(results).toMatchObject([{ outcome: "covered" }, { outcome: "covered" }]);
@@ -263,7 +263,7 @@ test("a failure in the app is reported with its reason, and is not retried autom
 test("an API that uses a different Convex is detected by the first call", async () => {
   const elsewhere = await startPlatform({ otherStore: new MemoryStore() });
   try {
-    await expect(run({ on: elsewhere })).rejects.toThrow(OtherDatabase);
+    await expect(run({ on: elsewhere })).rejects.toThrow(DatabaseMismatchError);
     expect(elsewhere.calls).toHaveLength(1);
   } finally {
     await elsewhere.close();

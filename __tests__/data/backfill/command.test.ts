@@ -8,9 +8,9 @@ import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import type { Fields } from "../../../lab/doubles/convex/values/value";
-import { appApi } from "../../../scripts/systems/app/ingestion";
+import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfillCommands, type BackfillDependencies } from "../../../scripts/data/backfill/command";
-import { convexCalls } from "../../../scripts/systems/convex/queries";
+import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
@@ -95,8 +95,8 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
     progress: silentProgress,
     folder: () => folder,
     access: async (_env, _side, signal) => ({
-      data: convexMarketData(convexCalls(platform.convex, signal, Duration.ms(1))),
-      api: async () => appApi(platform.api, TOKEN),
+      data: convexMarketData(createConvexQueryClient(platform.convex, signal, Duration.ms(1))),
+      api: async () => createIngestionClient(platform.api, TOKEN),
     }),
     wait: async () => void (await new Promise((done) => setTimeout(done, 2))),
     ...io,

@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import fc from "../../properties";
 import { Duration } from "../../../contracts/units";
-import { convexCalls, QueryFailed, type ConvexCalls } from "../../../scripts/systems/convex/queries";
+import { createConvexQueryClient, QueryFailed, type ConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
 import { problem } from "../../command/problem";
 
@@ -12,7 +12,7 @@ type Args = Record<string, unknown> & { readonly start?: string; readonly limit:
 
 function calls(
   query: (path: string, args: Args, adminKey: string | undefined) => unknown,
-): ConvexCalls & { readonly asked: string[] } {
+): ConvexQueryClient & { readonly asked: string[] } {
   const asked: string[] = [];
   return {
     asked,
@@ -158,10 +158,14 @@ describe("calls", () => {
     const { status, body } = answers.shift() ?? { status: 200, body: { status: "success", value: 1 } };
     response.writeHead(status).end(JSON.stringify(body));
   });
-  let convex: ConvexCalls;
+  let convex: ConvexQueryClient;
   beforeAll(async () => {
     await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
-    convex = convexCalls(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, undefined, Duration.ms(1));
+    convex = createConvexQueryClient(
+      `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+      undefined,
+      Duration.ms(1),
+    );
   });
   afterAll(() => new Promise((done) => server.close(done)));
 

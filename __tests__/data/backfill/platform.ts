@@ -6,14 +6,14 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { ApiDouble } from "../../../lab/doubles/backend/api/app";
-import { Received } from "../../../lab/doubles/backend/api/received";
-import { Bingx } from "../../../lab/doubles/backend/bingx";
-import { backendSettings } from "../../../lab/doubles/backend/settings";
+import { RequestTracker } from "../../../lab/doubles/backend/api/request-tracker";
+import { BingxClient } from "../../../lab/doubles/backend/bingx";
+import { readBackendSettings } from "../../../lab/doubles/backend/settings";
 import type { Store } from "../../../lab/doubles/backend/store";
-import { callFrom } from "../../../lab/doubles/convex/http/calls";
+import { parseFunctionCall } from "../../../lab/doubles/convex/http/calls";
 import type { IndexRange } from "../../../lab/doubles/convex/store/documents";
-import { fieldsOf, type StoredDocument } from "../../../lab/doubles/convex/values/document";
-import { encodeClean, type Fields } from "../../../lab/doubles/convex/values/value";
+import { parseDocumentFields, type StoredDocument } from "../../../lab/doubles/convex/values/document";
+import { encodeCleanJson, type Fields } from "../../../lab/doubles/convex/values/value";
 import { Exchange } from "../../../lab/doubles/exchange/app";
 import { EXCHANGE_URL, MINIMAL_ENV } from "../../lab/backend/api-double";
 import { MemoryStore } from "../../lab/convex/memory-store";
@@ -39,7 +39,7 @@ class IndexedStore extends MemoryStore {
   private readonly parsed = new WeakMap<StoredDocument, Fields>();
 
   private fields(document: StoredDocument): Fields {
-    const known = this.parsed.get(document) ?? fieldsOf(document);
+    const known = this.parsed.get(document) ?? parseDocumentFields(document);
     this.parsed.set(document, known);
     return known;
   }
@@ -88,8 +88,8 @@ export async function startPlatform({
   const store = new IndexedStore();
   const written = otherStore ?? store;
   const inProcess: Store = {
-    query: async <T>(path: string, args: object) => encodeClean(await written.call(path, args as Fields)) as T,
-    mutation: async <T>(path: string, args: object) => encodeClean(await written.call(path, args as Fields)) as T,
+    query: async <T>(path: string, args: object) => encodeCleanJson(await written.call(path, args as Fields)) as T,
+    mutation: async <T>(path: string, args: object) => encodeCleanJson(await written.call(path, args as Fields)) as T,
   };
   const platform = {
     store,
@@ -104,19 +104,19 @@ export async function startPlatform({
   const fetcher = (async (input: string | URL | Request) => {
     const url = new URL(input instanceof Request ? input.url : input);
     if (url.searchParams.has("limit")) url.searchParams.set("limit", String(ROWS_AT_ONCE));
-    const answer = await exchange.answer(new Request(url), "10.0.0.1", Date.now());
+    const answer = await exchange.handle(new Request(url), "10.0.0.1", Date.now());
     const { listedAt } = platform;
     if (listedAt === undefined || !url.pathname.endsWith("/klines")) return answer;
     const body = (await answer.json()) as { data: { time: number }[] };
     return Response.json({ ...body, data: body.data.filter(({ time }) => time >= listedAt) });
   }) as typeof fetch;
-  const settings = backendSettings("api", { ...MINIMAL_ENV, API_TOKEN: token });
+  const settings = readBackendSettings("api", { ...MINIMAL_ENV, API_TOKEN: token });
   const double = new ApiDouble({
     settings,
     instance: "api/1",
     store: inProcess,
-    bingx: new Bingx(settings.exchange, fetcher),
-    received: new Received(EXCHANGE_URL, "api/1", fetcher),
+    bingx: new BingxClient(settings.exchange, fetcher),
+    received: new RequestTracker(EXCHANGE_URL, "api/1", fetcher),
     now: Date.now,
     uptimeMs: () => 0,
     fetcher,
@@ -128,7 +128,7 @@ export async function startPlatform({
     const ingests = request.method === "POST";
     const network = ingests ? (platform.network.shift() ?? "well") : "well";
     if (network === "swallowed") return void response.destroy();
-    const answer = double.answer(
+    const answer = double.handle(
       new Request(`http://api.test${request.url}`, {
         method: request.method,
         headers: request.headers as Record<string, string>,
@@ -146,7 +146,7 @@ export async function startPlatform({
   });
   const convexServer = await listen(async (request, response) => {
     if (request.url === "/version") return void response.end("double");
-    const call = callFrom(JSON.parse(await textOf(request)));
+    const call = parseFunctionCall(JSON.parse(await textOf(request)));
     platform.queries.push(call.path);
     const refused = platform.refuse?.(call.path, call.args);
     try {

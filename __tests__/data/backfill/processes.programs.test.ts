@@ -12,9 +12,9 @@ import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { Exchange } from "../../../lab/doubles/exchange/app";
-import { appApi } from "../../../scripts/systems/app/ingestion";
+import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfillCommands } from "../../../scripts/data/backfill/command";
-import { convexCalls, QueryFailed, type ConvexCalls } from "../../../scripts/systems/convex/queries";
+import { createConvexQueryClient, QueryFailed, type ConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
 import type { PairResult } from "../../../scripts/data/backfill/journal";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
@@ -86,7 +86,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     exchange = createServer(
       (request, response) =>
         void answering
-          .answer(new Request(`http://exchange.test${request.url}`), "127.0.0.1", Date.now())
+          .handle(new Request(`http://exchange.test${request.url}`), "127.0.0.1", Date.now())
           .then(async (answer) =>
             response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(await answer.text()),
           ),
@@ -107,7 +107,10 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     process.exitCode = 0;
   });
 
-  async function gvfx<T>(words: string, calls: (address: string) => ConvexCalls = convexCalls): Promise<T> {
+  async function gvfx<T>(
+    words: string,
+    calls: (address: string) => ConvexQueryClient = createConvexQueryClient,
+  ): Promise<T> {
     const output: string[] = [];
     const complaints: string[] = [];
     const commands = backfillCommands(() => env, {
@@ -117,7 +120,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
       folder: () => folder,
       access: async () => ({
         data: convexMarketData(calls(convex.url), async () => convex.key()),
-        api: async () => appApi(api, TOKEN),
+        api: async () => createIngestionClient(api, TOKEN),
       }),
     });
     const [name, ...args] = words.split(" ");
@@ -157,8 +160,8 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     expect(process.exitCode).toBe(0);
 
     // Simulates a Convex whose tables are too large for the app's own query.
-    const large = (address: string): ConvexCalls => {
-      const calls = convexCalls(address);
+    const large = (address: string): ConvexQueryClient => {
+      const calls = createConvexQueryClient(address);
       return {
         ...calls,
         query: (path, args, options) =>

@@ -1,6 +1,11 @@
 import fc from "../../properties";
 import { intervalMs } from "../../../scripts/data/backfill/interval";
-import { candleSeries, lengthText, MAX_GAPS, timeSeries } from "../../../scripts/data/backfill/series";
+import {
+  analyzeCandleSeries,
+  formatTimeSpan,
+  MAX_GAPS,
+  analyzeTimeSeries,
+} from "../../../scripts/data/backfill/series";
 
 const MINUTE = 60_000;
 /** 2026-01-01T00:00:00Z: a whole minute, hour and day. */
@@ -13,7 +18,7 @@ function opens(count: number, without: readonly number[] = [], step = MINUTE): n
 
 describe("candles", () => {
   const window = { from: BEGIN, now: BEGIN + 120 * MINUTE + 30_000 };
-  const look = (times: readonly number[], lateMs = 2 * MINUTE) => candleSeries("1m", times, window, lateMs);
+  const look = (times: readonly number[], lateMs = 2 * MINUTE) => analyzeCandleSeries("1m", times, window, lateMs);
 
   test("a complete window has no gap, and its bounds are reported", () => {
     expect(look(opens(121))).toMatchObject({
@@ -60,7 +65,7 @@ describe("candles", () => {
       gapCount: 1,
       gaps: [{ from: "2026-01-01T00:00:00.000Z", to: "2026-01-01T00:03:00.000Z", missing: 3 }],
     });
-    expect(candleSeries("1m", opens(121), { ...window, from: BEGIN + 30_000 }, 2 * MINUTE)).toMatchObject({
+    expect(analyzeCandleSeries("1m", opens(121), { ...window, from: BEGIN + 30_000 }, 2 * MINUTE)).toMatchObject({
       rows: 120,
       missing: 0,
     });
@@ -85,8 +90,8 @@ describe("candles", () => {
       Date.parse(`${month}-01T00:00:00Z`),
     );
     const year = { from: Date.parse("2025-10-25T00:00:00Z"), now: Date.parse("2026-03-20T00:00:00Z") };
-    expect(candleSeries("1M", months, year, MINUTE).missing).toBe(0);
-    expect(candleSeries("1M", months.toSpliced(3, 1), year, MINUTE)).toMatchObject({
+    expect(analyzeCandleSeries("1M", months, year, MINUTE).missing).toBe(0);
+    expect(analyzeCandleSeries("1M", months.toSpliced(3, 1), year, MINUTE)).toMatchObject({
       missing: 1,
       gaps: [{ from: "2026-01-01T00:00:00.000Z", to: "2026-03-01T00:00:00.000Z" }],
     });
@@ -99,9 +104,9 @@ describe("candles", () => {
     ] as const) {
       const begin = BEGIN + 17 * 3_600_000;
       const times = Array.from({ length: 8 }, (_, i) => begin + i * step);
-      expect(candleSeries(interval, times, { from: begin, now: begin + 8 * step }, MINUTE).missing).toBe(0);
+      expect(analyzeCandleSeries(interval, times, { from: begin, now: begin + 8 * step }, MINUTE).missing).toBe(0);
       expect(
-        candleSeries(interval, times.toSpliced(4, 1), { from: begin, now: begin + 8 * step }, MINUTE).missing,
+        analyzeCandleSeries(interval, times.toSpliced(4, 1), { from: begin, now: begin + 8 * step }, MINUTE).missing,
       ).toBe(1);
     }
   });
@@ -119,7 +124,7 @@ describe("feeds without a fixed interval", () => {
         fc.integer({ min: 1, max: 600_000 }),
         (offsets, allowed) => {
           const window = { from: BEGIN, now: BEGIN + 3_600_000 };
-          const series = timeSeries(
+          const series = analyzeTimeSeries(
             offsets.map((offset) => BEGIN + offset),
             window,
             allowed,
@@ -135,7 +140,7 @@ describe("feeds without a fixed interval", () => {
   });
 
   test("rows before the window are ignored", () => {
-    expect(timeSeries([BEGIN - 1, BEGIN + 5], { from: BEGIN, now: BEGIN + 10 }, 100)).toMatchObject({
+    expect(analyzeTimeSeries([BEGIN - 1, BEGIN + 5], { from: BEGIN, now: BEGIN + 10 }, 100)).toMatchObject({
       rows: 1,
       gapCount: 0,
     });
@@ -143,7 +148,7 @@ describe("feeds without a fixed interval", () => {
 });
 
 test("durations are formatted for people", () => {
-  expect([400, 5_000, 125_000, 3_600_000, 8.5 * 3_600_000, 30 * 86_400_000].map(lengthText)).toEqual([
+  expect([400, 5_000, 125_000, 3_600_000, 8.5 * 3_600_000, 30 * 86_400_000].map(formatTimeSpan)).toEqual([
     "0.4 s",
     "5 s",
     "2 min 5 s",

@@ -7,16 +7,16 @@ import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "../../properties";
 import { BACKUP_PATHS, inventoryLineSchema, parseBackupManifest, RUN_FOLDER } from "../../../contracts/backup";
-import { unsafeKey, wanted } from "../../../runtime/backup/objects";
-import type { Settings } from "../../../runtime/backup/run";
-import { parsePage, type Version } from "../../../runtime/backup/s3";
-import { dumped, runStep, SECRETS, settingsAt } from "./program";
+import { unsafeKeyReason, selectVersionToBackUp } from "../../../runtime/backup/objects";
+import type { BackupSettings } from "../../../runtime/backup/run";
+import { parseVersionListing, type ListedVersion } from "../../../runtime/backup/s3";
+import { writeDumpResult, runStep, SECRETS, testSettings } from "./bundled-program";
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
 
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
-const BEFORE = "2026-01-01T11:00:00.000Z";
-const DURING = "2026-01-01T12:00:05.000Z";
+const BEFORE_DUMP = "2026-01-01T11:00:00.000Z";
+const DURING_DUMP = "2026-01-01T12:00:05.000Z";
 
 let services: ServicesDouble;
 let folder: RunFolder;
@@ -26,36 +26,36 @@ beforeEach(async () => {
   services.buckets.set("convex-modules", []);
   services.buckets.set("convex-files", []);
   folder = new RunFolder();
-  dumped(folder);
-  planned("base");
+  writeDumpResult(folder);
+  writePlan("base");
 });
 afterEach(async () => {
   folder.remove();
   await services.stop();
 });
 
-const planned = (backup: string, reserveMib = 0) =>
+const writePlan = (backup: string, reserveMib = 0) =>
   folder.write("steps/plan", `backup=${backup}\nreserveMib=${reserveMib}\n`);
-const collect = (changes: Partial<Settings> = {}, env: Readonly<Record<string, string>> = {}) =>
-  runStep("collect", folder, settingsAt(services.url, changes), env);
-const at = (path: string) => join(folder.data, path.slice(RUN_FOLDER.length + 1));
-const manifest = () => parseBackupManifest(readFileSync(at(BACKUP_PATHS.manifest), "utf8"));
-const object = (bucket: string, key: string) => join(at(BACKUP_PATHS.objects), bucket, key);
+const collect = (changes: Partial<BackupSettings> = {}, env: Readonly<Record<string, string>> = {}) =>
+  runStep("collect", folder, testSettings(services.url, changes), env);
+const localPath = (path: string) => join(folder.data, path.slice(RUN_FOLDER.length + 1));
+const manifest = () => parseBackupManifest(readFileSync(localPath(BACKUP_PATHS.manifest), "utf8"));
+const objectPath = (bucket: string, key: string) => join(localPath(BACKUP_PATHS.objects), bucket, key);
 
 test("copies current objects and those deleted since the dump began, across listing pages, and logs its progress", async () => {
   services.buckets.set("convex-files", [
-    { key: "replaced", id: "1", at: BEFORE, body: "old" },
-    { key: "replaced", id: "2", at: BEFORE, body: "new", type: "text/plain" },
-    { key: "gone-before", id: "3", at: BEFORE, body: "nobody names it" },
-    { key: "gone-before", id: "4", at: BEFORE },
-    { key: "gone-during", id: "5", at: BEFORE, body: "a row names it" },
-    { key: "gone-during", id: "6", at: DURING },
-    { key: "back-again", id: "7", at: BEFORE, body: "one" },
-    { key: "back-again", id: "8", at: BEFORE },
-    { key: "back-again", id: "9", at: DURING, body: "two" },
-    { key: "prefix/ünd +&'(%).bin", id: "10", at: BEFORE, body: "" },
+    { key: "replaced", id: "1", at: BEFORE_DUMP, body: "old" },
+    { key: "replaced", id: "2", at: BEFORE_DUMP, body: "new", type: "text/plain" },
+    { key: "gone-before", id: "3", at: BEFORE_DUMP, body: "nobody names it" },
+    { key: "gone-before", id: "4", at: BEFORE_DUMP },
+    { key: "gone-during", id: "5", at: BEFORE_DUMP, body: "a row names it" },
+    { key: "gone-during", id: "6", at: DURING_DUMP },
+    { key: "back-again", id: "7", at: BEFORE_DUMP, body: "one" },
+    { key: "back-again", id: "8", at: BEFORE_DUMP },
+    { key: "back-again", id: "9", at: DURING_DUMP, body: "two" },
+    { key: "prefix/ünd +&'(%).bin", id: "10", at: BEFORE_DUMP, body: "" },
   ]);
-  services.buckets.set("convex-modules", [{ key: "m", id: "1", at: BEFORE, body: "code" }]);
+  services.buckets.set("convex-modules", [{ key: "m", id: "1", at: BEFORE_DUMP, body: "code" }]);
   const { status, output } = await collect();
   expect([status, output]).toEqual([
     0,
@@ -63,12 +63,12 @@ test("copies current objects and those deleted since the dump began, across list
   ]);
   for (const secret of Object.values(SECRETS)) expect(output).not.toContain(secret);
 
-  expect(readFileSync(object("convex-files", "replaced"), "utf8")).toBe("new");
-  expect(readFileSync(object("convex-files", "gone-during"), "utf8")).toBe("a row names it");
-  expect(readFileSync(object("convex-files", "back-again"), "utf8")).toBe("two");
-  expect(existsSync(object("convex-files", "gone-before"))).toBe(false);
+  expect(readFileSync(objectPath("convex-files", "replaced"), "utf8")).toBe("new");
+  expect(readFileSync(objectPath("convex-files", "gone-during"), "utf8")).toBe("a row names it");
+  expect(readFileSync(objectPath("convex-files", "back-again"), "utf8")).toBe("two");
+  expect(existsSync(objectPath("convex-files", "gone-before"))).toBe(false);
 
-  const text = readFileSync(at(BACKUP_PATHS.inventory), "utf8");
+  const text = readFileSync(localPath(BACKUP_PATHS.inventory), "utf8");
   const lines = text
     .trim()
     .split("\n")
@@ -102,69 +102,72 @@ test("copies current objects and those deleted since the dump began, across list
     },
     cluster: { nomad: { taken: true }, consul: { taken: true }, vault: { taken: true } },
   });
-  expect(folder.step("warnings")).toBe("");
+  expect(folder.readStep("warnings")).toBe("");
 });
 
 test("between base backups it takes the cluster snapshots and lists no bucket", async () => {
-  planned("stream");
+  writePlan("stream");
   expect((await collect()).status).toBe(0);
-  expect([existsSync(join(at(BACKUP_PATHS.cluster), "nomad.snap")), folder.step("cluster")]).toEqual([true, ""]);
-  expect([services.asked.filter((path) => path.includes("convex-")), folder.step("collected")]).toEqual([
+  expect([existsSync(join(localPath(BACKUP_PATHS.cluster), "nomad.snap")), folder.readStep("cluster")]).toEqual([
+    true,
+    "",
+  ]);
+  expect([services.requests.filter((path) => path.includes("convex-")), folder.readStep("collected")]).toEqual([
     [],
     undefined,
   ]);
 });
 
 test("keeps the larger disk reserve that the plan sets on the data node", async () => {
-  planned("base", 2 ** 40);
+  writePlan("base", 2 ** 40);
   expect(await collect()).toMatchObject({ status: 1, output: expect.stringContaining("not enough disk space") });
 });
 
 test("waits for the dump, and times out with a message that says what to check", async () => {
   folder.remove();
   folder = new RunFolder();
-  planned("base");
+  writePlan("base");
   const { status, output } = await collect({ stepMs: 600 });
   expect([status, output]).toEqual([
     1,
     expect.stringMatching(/no dump of Postgres after 0\.6 s.*see the log of the task database/),
   ]);
-  expect(services.asked.filter((path) => path.includes("convex-"))).toEqual([]);
-  expect(folder.step("failed")).toContain("no dump of Postgres");
+  expect(services.requests.filter((path) => path.includes("convex-"))).toEqual([]);
+  expect(folder.readStep("failed")).toContain("no dump of Postgres");
 });
 
 test("retries a failed download, and fails on a truncated object", async () => {
-  services.buckets.set("convex-files", [{ key: "a", id: "1", at: BEFORE, body: "abc" }]);
-  services.failing.set("a", 1);
+  services.buckets.set("convex-files", [{ key: "a", id: "1", at: BEFORE_DUMP, body: "abc" }]);
+  services.failuresByKey.set("a", 1);
   expect(await collect()).toMatchObject({
     status: 0,
     output: expect.stringContaining("answered 503 (SlowDown: later); again"),
   });
-  services.cut.set("a", 1);
+  services.truncatedBytes.set("a", 1);
   const { status, output } = await collect();
   expect([status, output]).toEqual([1, expect.stringContaining("MinIO listed 3 bytes and gave 2")]);
-  expect(folder.step("failed")).toContain("MinIO listed 3 bytes and gave 2");
+  expect(folder.readStep("failed")).toContain("MinIO listed 3 bytes and gave 2");
 });
 
 test("planted: an unversioned bucket causes a warning that names it", async () => {
   services.unversioned.add("convex-modules");
   expect((await collect()).status).toBe(0);
-  expect(folder.step("warnings")).toMatch(/^the bucket convex-modules is not versioned: .*\n$/);
+  expect(folder.readStep("warnings")).toMatch(/^the bucket convex-modules is not versioned: .*\n$/);
 });
 
 test("planted: objects that would fill the disk are not copied, and the error gives the fix", async () => {
-  services.buckets.set("convex-files", [{ key: "a", id: "1", at: BEFORE, body: "abc" }]);
+  services.buckets.set("convex-files", [{ key: "a", id: "1", at: BEFORE_DUMP, body: "abc" }]);
   expect(await collect({ reserveBytes: 2 ** 60 })).toMatchObject({
     status: 1,
     output: expect.stringMatching(
       /not enough disk space for the next objects .* are reserved for the Nomad and Consul servers.*free disk space on this node/,
     ),
   });
-  expect(existsSync(object("convex-files", "a"))).toBe(false);
+  expect(existsSync(objectPath("convex-files", "a"))).toBe(false);
 });
 
 test("planted: a key that would escape the backup's folder is refused and named", async () => {
-  services.buckets.set("convex-files", [{ key: "../../escape", id: "1", at: BEFORE, body: "x" }]);
+  services.buckets.set("convex-files", [{ key: "../../escape", id: "1", at: BEFORE_DUMP, body: "x" }]);
   expect(await collect()).toMatchObject({
     status: 1,
     output: expect.stringContaining('the object "../../escape" of convex-files cannot be kept as a file'),
@@ -198,8 +201,8 @@ describe("cluster snapshots", () => {
       },
       vault: { taken: false },
     });
-    expect(services.asked.filter((path) => /\/v1\/(snapshot|sys)/.test(path))).toEqual([]);
-    expect(folder.step("warnings")).toBe("");
+    expect(services.requests.filter((path) => /\/v1\/(snapshot|sys)/.test(path))).toEqual([]);
+    expect(folder.readStep("warnings")).toBe("");
   });
 
   test.each<[string, () => void, RegExp]>([
@@ -221,10 +224,10 @@ describe("cluster snapshots", () => {
   ])("%s causes a warning, but does not fail the data backup", async (_what, arrange, expected) => {
     arrange();
     expect((await collect()).status).toBe(0);
-    expect(folder.step("warnings")).toMatch(expected);
+    expect(folder.readStep("warnings")).toMatch(expected);
     expect(Object.values(manifest().cluster).some((snapshot) => !snapshot.taken)).toBe(true);
     for (const [name, snapshot] of Object.entries(manifest().cluster))
-      expect(existsSync(join(at(BACKUP_PATHS.cluster), `${name}.snap`))).toBe(snapshot.taken);
+      expect(existsSync(join(localPath(BACKUP_PATHS.cluster), `${name}.snap`))).toBe(snapshot.taken);
   });
 
   test("without Vault, none is requested, and there is no warning", async () => {
@@ -234,8 +237,8 @@ describe("cluster snapshots", () => {
       consul: { taken: true },
       vault: { taken: false },
     });
-    expect(services.asked.filter((path) => path.includes("/v1/sys"))).toEqual([]);
-    expect(folder.step("warnings")).toBe("");
+    expect(services.requests.filter((path) => path.includes("/v1/sys"))).toEqual([]);
+    expect(folder.readStep("warnings")).toBe("");
   });
 
   test.each([
@@ -245,7 +248,7 @@ describe("cluster snapshots", () => {
   ])("%s", async (_what, suffix, taken) => {
     const vault = { permitted: true, address: `${services.url}${suffix}` };
     expect((await collect({ clusterSnapshots: { consul: { permitted: true }, vault } })).status).toBe(0);
-    expect([manifest().cluster.vault.taken, folder.step("warnings") === ""]).toEqual([taken, taken]);
+    expect([manifest().cluster.vault.taken, folder.readStep("warnings") === ""]).toEqual([taken, taken]);
   });
 
   test("names a token that is not set", async () => {
@@ -258,12 +261,12 @@ describe("cluster snapshots", () => {
 });
 
 /** Generates the versions and delete markers of one object key, newest first. */
-const history = fc
+const versionHistory = fc
   .array(fc.record({ marker: fc.boolean(), gap: fc.integer({ min: 1, max: 100 }) }), { minLength: 1, maxLength: 8 })
   .map((steps) => {
     let modified = 0;
     return steps
-      .map(({ marker, gap }, i): Version => ({
+      .map(({ marker, gap }, i): ListedVersion => ({
         key: "k",
         versionId: String(i),
         latest: i === steps.length - 1,
@@ -276,10 +279,10 @@ const history = fc
 
 test("property: an object that existed at any moment since the dump began is in the backup, and none that did not", () => {
   fc.assert(
-    fc.property(history, fc.integer({ min: 0, max: 900 }), (versions, began) => {
+    fc.property(versionHistory, fc.integer({ min: 0, max: 900 }), (versions, began) => {
       const oldestFirst = [...versions].reverse();
       const aliveWhenItBegan = oldestFirst.filter(({ modified }) => modified < began).at(-1)?.marker === false;
-      const chosen = wanted(versions, began);
+      const chosen = selectVersionToBackUp(versions, began);
       const current = versions[0];
       if (!current.marker) expect(chosen).toEqual({ version: current, deleted: false });
       else if (aliveWhenItBegan) expect(chosen).toMatchObject({ deleted: true, version: { marker: false } });
@@ -290,15 +293,15 @@ test("property: an object that existed at any moment since the dump began is in 
 
 test.each(["", "a//b", "/a", "a/", ".", "a/../b", `a/${"x".repeat(256)}`, "a\0b"])(
   "%j is not a valid file path",
-  (key) => expect(unsafeKey(key)).toBeDefined(),
+  (key) => expect(unsafeKeyReason(key)).toBeDefined(),
 );
 test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is a valid file path", (key) =>
-  expect(unsafeKey(key)).toBeUndefined(),
+  expect(unsafeKeyReason(key)).toBeUndefined(),
 );
 
 test("decodes a key according to the listing's encoding type", () => {
   const page = (encoding: string, key: string) =>
-    parsePage(
+    parseVersionListing(
       `<ListVersionsResult>${encoding}<IsTruncated>false</IsTruncated><Version><Key>${key}</Key><LastModified>2026-01-01T00:00:00Z</LastModified><Size>1</Size><VersionId>1</VersionId><IsLatest>true</IsLatest></Version></ListVersionsResult>`,
     ).versions[0].key;
   expect(page("<EncodingType>url</EncodingType>", "a+b%2B%C3%BC/c")).toBe("a b+ü/c");
@@ -306,8 +309,8 @@ test("decodes a key according to the listing's encoding type", () => {
 });
 
 test("refuses a response that is not a version listing", () => {
-  expect(() => parsePage("<html>proxy</html>")).toThrow("invalid version listing");
-  expect(() => parsePage("<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>")).toThrow(
+  expect(() => parseVersionListing("<html>proxy</html>")).toThrow("invalid version listing");
+  expect(() => parseVersionListing("<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>")).toThrow(
     "without a continuation marker",
   );
 });

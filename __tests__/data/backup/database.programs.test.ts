@@ -17,7 +17,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
 
   beforeAll(async () => {
     server = await PostgresServer.create();
-    server.roles({
+    server.createRoles({
       CONVEX_DB_PASSWORD: "convex secret's",
       APP_DB_PASSWORD: "app-secret",
       BACKUP_DB_PASSWORD: "backup-secret",
@@ -34,7 +34,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
   afterEach(() => folder.remove());
 
   const dump = (env: Readonly<Record<string, string>> = {}) =>
-    folder.script("bash", DATABASE_SCRIPT, {
+    folder.runScript("bash", DATABASE_SCRIPT, {
       PATH: POSTGRES_PATH,
       POSTGRES_SERVER: `host=127.0.0.1 port=${server.port} user=${BACKUP_ROLE}`,
       BACKUP_DB_PASSWORD: "backup-secret",
@@ -56,7 +56,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     expect(result.stdout + result.stderr).not.toContain("backup-secret");
     const facts = Object.fromEntries(
       folder
-        .step("dumped")!
+        .readStep("dumped")!
         .trim()
         .split("\n")
         .map((line) => line.split("=") as [string, string]),
@@ -73,11 +73,11 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
       bytes: expect.stringMatching(/^\d{7,}$/),
       manifestSha256: expect.stringMatching(/^[0-9a-f]{64}$/),
     });
-    expect(folder.step("failed")).toBeUndefined();
+    expect(folder.readStep("failed")).toBeUndefined();
 
     const copy = join(server.root, "copy");
     cpSync(join(folder.data, "postgres"), copy, { recursive: true });
-    const restored = await server.on(copy);
+    const restored = await server.startOnFolder(copy);
     try {
       const digest = "select count(*), md5(string_agg(body::text, '' order by id)) from documents";
       expect(restored.sql(digest, "tv_goldviewfx")).toBe(server.sql(digest, "tv_goldviewfx"));
@@ -121,7 +121,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
   });
 
   test("the roles script can run again, and applies a changed password", () => {
-    server.roles({
+    server.createRoles({
       CONVEX_DB_PASSWORD: "convex secret's",
       APP_DB_PASSWORD: "app-secret",
       BACKUP_DB_PASSWORD: "changed",
@@ -130,10 +130,10 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
       status: 1,
       stderr: expect.stringMatching(/does not respond to the backup's role.*password authentication failed/),
     });
-    expect(folder.step("failed")).toMatch(/^database: Postgres does not respond/);
+    expect(folder.readStep("failed")).toMatch(/^database: Postgres does not respond/);
     expect(dump({ BACKUP_DB_PASSWORD: "changed" }).status).toBe(0);
-    expect(folder.step("failed")).toBeUndefined();
-    server.roles({
+    expect(folder.readStep("failed")).toBeUndefined();
+    server.createRoles({
       CONVEX_DB_PASSWORD: "convex secret's",
       APP_DB_PASSWORD: "app-secret",
       BACKUP_DB_PASSWORD: "backup-secret",
@@ -141,7 +141,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
   });
 
   /** Replaces one program with a Bash script, and returns the environment that puts the script first in PATH. */
-  function instead(program: string, text: string): Readonly<Record<string, string>> {
+  function stubProgram(program: string, text: string): Readonly<Record<string, string>> {
     const bin = join(folder.root, "bin");
     mkdirSync(bin, { recursive: true });
     writeFileSync(join(bin, program), `#!/bin/bash\n${text}\n`);
@@ -150,19 +150,21 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
   }
 
   test("refuses an older pg_basebackup before starting it, and gives the fix", () => {
-    const { status, stderr } = dump(instead("pg_basebackup", 'echo "pg_basebackup (PostgreSQL) 12.4 (Debian 12.4-1)"'));
+    const { status, stderr } = dump(
+      stubProgram("pg_basebackup", 'echo "pg_basebackup (PostgreSQL) 12.4 (Debian 12.4-1)"'),
+    );
     expect([status, stderr]).toEqual([
       1,
       expect.stringMatching(
         /pg_basebackup 12\.4 is older than the server \(\d+\.\d+\) and cannot back it up\. Fix: give .* the same image \(images\.lock\.json, postgres\)/,
       ),
     ]);
-    expect(folder.step("dumped")).toBeUndefined();
+    expect(folder.readStep("dumped")).toBeUndefined();
   });
 
   test("planted: a file corrupted in transit fails the run, and no objects are copied", () => {
     const { status, stderr } = dump(
-      instead(
+      stubProgram(
         "pg_verifybackup",
         `folder=\${@: -1}; printf x | dd of="$folder/PG_VERSION" conv=notrunc status=none; PATH=${POSTGRES_PATH} exec pg_verifybackup "$@"`,
       ),
@@ -171,12 +173,15 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
       1,
       expect.stringMatching(/the copy of Postgres is not what the server sent: .*PG_VERSION/),
     ]);
-    expect([folder.step("dumped"), folder.step("failed")]).toEqual([undefined, expect.stringContaining("PG_VERSION")]);
+    expect([folder.readStep("dumped"), folder.readStep("failed")]).toEqual([
+      undefined,
+      expect.stringContaining("PG_VERSION"),
+    ]);
   });
 
   test("planted: a copy without its write-ahead log fails the run", () => {
     const { status, stderr } = dump(
-      instead(
+      stubProgram(
         "pg_verifybackup",
         `folder=\${@: -1}; rm -f "$folder"/pg_wal/0*; PATH=${POSTGRES_PATH} exec pg_verifybackup "$@"`,
       ),
@@ -187,11 +192,11 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
   test("planted: a disk that fills up aborts the copy and removes it; on a full disk no copy starts", () => {
     const counter = join(folder.root, "asked");
     const full = (after: number) =>
-      instead(
+      stubProgram(
         "df",
         `echo >>${counter}; echo head; [ $(wc -l <${counter}) -gt ${after} ] && echo /dev/sda 1 1 5 1% / || echo /dev/sda 1 1 99999999 1% /`,
       );
-    const slow = instead(
+    const slow = stubProgram(
       "pg_basebackup",
       `[ "$1" = --version ] || sleep 5; PATH=${POSTGRES_PATH} exec pg_basebackup "$@"`,
     );
@@ -199,7 +204,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
       status: 1,
       stderr: expect.stringMatching(/pg_basebackup: only 0 MiB are free .*free disk space on this node/),
     });
-    expect([existsSync(join(folder.data, "postgres")), folder.step("dumped")]).toEqual([false, undefined]);
+    expect([existsSync(join(folder.data, "postgres")), folder.readStep("dumped")]).toEqual([false, undefined]);
     expect(dump(full(0)).stderr).toContain("not enough disk space for a copy of Postgres: only 0 MiB are free");
   });
 
@@ -209,7 +214,7 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     );
     expect(
       dump({
-        ...instead(
+        ...stubProgram(
           "pg_basebackup",
           'if [ "$1" = --version ]; then echo "pg_basebackup (PostgreSQL) 99.0"; else exec sleep 30; fi',
         ),

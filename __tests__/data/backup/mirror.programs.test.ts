@@ -14,7 +14,7 @@ import { MARKER_BUCKET } from "../../../constructs/jobs/objectstore";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 import { CURRENT_STREAM_FILE, mirroredObjectSchema, STREAM_FILES } from "../../../contracts/backup-stream";
 import { CONVEX_BUCKETS } from "../../../contracts/services";
-import { SHORTEST_QUEUE } from "../../../runtime/backup/mirror-events";
+import { MIN_EVENT_QUEUE_CAPACITY } from "../../../runtime/backup/mirror-events";
 import type { MirrorSettings } from "../../../runtime/backup/mirror-settings";
 import { eventually } from "../../jobs/nomad-agent";
 import { describeUnless } from "../../systems/terraform/terraform";
@@ -25,7 +25,7 @@ const { S3_STORAGE_FILES_BUCKET: FILES, S3_STORAGE_MODULES_BUCKET: MODULES } = C
 const sha256 = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");
 
 /** A TCP proxy between the mirror and MinIO. It records requests, and can stall connections without resetting them. */
-class Link {
+class TcpProxy {
   requests: string[] = [];
   connections = 0;
   /** After a request matches this pattern, the proxy stops forwarding responses on that connection. */
@@ -50,7 +50,7 @@ class Link {
     return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}`;
   }
 
-  silence(): void {
+  stallConnections(): void {
     for (const socket of this.sockets) socket.unpipe();
   }
 
@@ -60,9 +60,9 @@ class Link {
   }
 }
 
-class Stage {
-  readonly minio = new MinioServer(SHORTEST_QUEUE);
-  readonly link = new Link();
+class MirrorFixture {
+  readonly minio = new MinioServer(MIN_EVENT_QUEUE_CAPACITY);
+  readonly link = new TcpProxy();
   readonly root = mkdtempSync(join(tmpdir(), "gvfx-mirror-"));
   /** SHA-256 of each object that the current stream must contain, by `bucket/key`. */
   written: Record<string, string> = {};
@@ -152,114 +152,118 @@ class Stage {
   }
 }
 
-const missing = (runtime: string) => ["minio", "mc", runtime].find((program) => !isInstalled(program));
+const findMissingProgram = (runtime: string) => ["minio", "mc", runtime].find((program) => !isInstalled(program));
 
 for (const [name, runtime] of [
   ["Node", process.execPath],
   ["Bun", BUN],
 ])
-  describeUnless(missing(runtime) && `${missing(runtime)} not found`, `the mirror on ${name}`, () => {
-    let stage: Stage;
-    beforeAll(async () => {
-      stage = new Stage(runtime);
-      await stage.create();
-      await stage.expectComplete();
-    });
-    afterAll(() => stage.remove());
-
-    test("mirrors uploads, copies and multipart uploads without listing, over its existing connections", async () => {
-      const { minio, link } = stage;
-      link.requests = [];
-      await stage.put("a b+c%20/ü&?.bin", randomBytes(3 * 2 ** 20));
-      await stage.put("empty", "");
-      await stage.put("encoded", "not really gzip", { "content-encoding": "gzip" });
-      await stage.put("source");
-      await minio.write("PUT", `${MODULES}/copy`, { headers: { "x-amz-copy-source": `/${FILES}/source` } });
-      stage.written[`${MODULES}/copy`] = stage.written[`${FILES}/source`];
-      await minio.write("DELETE", `${FILES}/source`);
-      const [, id] = /<UploadId>(.*?)</.exec((await minio.write("POST", `${FILES}/parts?uploads`)).text)!;
-      const { headers } = await minio.write("PUT", `${FILES}/parts?partNumber=1&uploadId=${id}`, { body: "part" });
-      await minio.write("POST", `${FILES}/parts?uploadId=${id}`, {
-        body: `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${headers.get("etag")}</ETag></Part></CompleteMultipartUpload>`,
+  describeUnless(
+    findMissingProgram(runtime) && `${findMissingProgram(runtime)} not found`,
+    `the mirror on ${name}`,
+    () => {
+      let stage: MirrorFixture;
+      beforeAll(async () => {
+        stage = new MirrorFixture(runtime);
+        await stage.create();
+        await stage.expectComplete();
       });
-      stage.written[`${FILES}/parts`] = sha256("part");
-      await stage.expectComplete();
-      expect(link.requests.filter((request) => request.includes("versions="))).toEqual([]);
-      expect(link.requests.filter((request) => request.includes("versionId="))).toHaveLength(6);
+      afterAll(() => stage.remove());
 
-      link.requests = [];
-      link.connections = 0;
-      await stage.expectComplete();
-      expect([new Set(link.requests), link.connections]).toEqual([new Set([`PUT /${MARKER_BUCKET}/marker`]), 0]);
-    });
+      test("mirrors uploads, copies and multipart uploads without listing, over its existing connections", async () => {
+        const { minio, link } = stage;
+        link.requests = [];
+        await stage.put("a b+c%20/ü&?.bin", randomBytes(3 * 2 ** 20));
+        await stage.put("empty", "");
+        await stage.put("encoded", "not really gzip", { "content-encoding": "gzip" });
+        await stage.put("source");
+        await minio.write("PUT", `${MODULES}/copy`, { headers: { "x-amz-copy-source": `/${FILES}/source` } });
+        stage.written[`${MODULES}/copy`] = stage.written[`${FILES}/source`];
+        await minio.write("DELETE", `${FILES}/source`);
+        const [, id] = /<UploadId>(.*?)</.exec((await minio.write("POST", `${FILES}/parts?uploads`)).text)!;
+        const { headers } = await minio.write("PUT", `${FILES}/parts?partNumber=1&uploadId=${id}`, { body: "part" });
+        await minio.write("POST", `${FILES}/parts?uploadId=${id}`, {
+          body: `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${headers.get("etag")}</ETag></Part></CompleteMultipartUpload>`,
+        });
+        stage.written[`${FILES}/parts`] = sha256("part");
+        await stage.expectComplete();
+        expect(link.requests.filter((request) => request.includes("versions="))).toEqual([]);
+        expect(link.requests.filter((request) => request.includes("versionId="))).toHaveLength(6);
 
-    // The failure tests take seconds each, so they run on one runtime only: Bun, as in production, if it is installed.
-    if (runtime !== (isInstalled(BUN) ? BUN : process.execPath)) return;
+        link.requests = [];
+        link.connections = 0;
+        await stage.expectComplete();
+        expect([new Set(link.requests), link.connections]).toEqual([new Set([`PUT /${MARKER_BUCKET}/marker`]), 0]);
+      });
 
-    test("its access key can write only to the marker's bucket", async () => {
-      const { backup, url } = stage.minio;
-      for (const method of ["PUT", "DELETE"])
-        expect((await backup.fetch(`${url}/${FILES}/empty`, { method })).status).toBe(403);
-    });
+      // The failure tests take seconds each, so they run on one runtime only: Bun, as in production, if it is installed.
+      if (runtime !== (isInstalled(BUN) ? BUN : process.execPath)) return;
 
-    test("after a restart of MinIO, downloads only what it missed, deleted objects included", async () => {
-      stage.program!.kill("SIGSTOP");
-      await stage.minio.kill();
-      await stage.minio.start();
-      await eventually("Convex's key", () => stage.put("missed").then(() => true));
-      await stage.minio.write("DELETE", `${FILES}/missed`);
-      stage.link.requests = [];
-      stage.program!.kill("SIGCONT");
-      await stage.expectComplete();
-      expect(stage.link.requests.filter((request) => request.includes("versionId="))).toEqual([
-        expect.stringContaining("/missed?"),
-      ]);
-    });
+      test("its access key can write only to the marker's bucket", async () => {
+        const { backup, url } = stage.minio;
+        for (const method of ["PUT", "DELETE"])
+          expect((await backup.fetch(`${url}/${FILES}/empty`, { method })).status).toBe(403);
+      });
 
-    test("lists the buckets after falling behind a burst of events", async () => {
-      stage.program!.kill("SIGSTOP");
-      for (let n = 0; n < SHORTEST_QUEUE; n += 1) await stage.put(`burst/${n}`);
-      stage.link.requests = [];
-      stage.program!.kill("SIGCONT");
-      await stage.expectComplete();
-      expect(stage.link.requests).toContainEqual(expect.stringContaining("versions="));
-    });
+      test("after a restart of MinIO, downloads only what it missed, deleted objects included", async () => {
+        stage.program!.kill("SIGSTOP");
+        await stage.minio.kill();
+        await stage.minio.start();
+        await eventually("Convex's key", () => stage.put("missed").then(() => true));
+        await stage.minio.write("DELETE", `${FILES}/missed`);
+        stage.link.requests = [];
+        stage.program!.kill("SIGCONT");
+        await stage.expectComplete();
+        expect(stage.link.requests.filter((request) => request.includes("versionId="))).toEqual([
+          expect.stringContaining("/missed?"),
+        ]);
+      });
 
-    test("abandons a hung download when a new stream starts and the previous one is deleted", async () => {
-      stage.link.hangAfter = /\/hung\?/;
-      await stage.put("hung");
-      const written = Date.now();
-      await eventually("the download", () => stage.link.requests.some((request) => request.includes("/hung?")));
-      expect(stage.until()).toBeLessThanOrEqual(written);
-      stage.link.hangAfter = undefined;
-      const old = stage.folder;
-      stage.beginStream("b");
-      rmSync(old, { recursive: true });
-      await eventually("the new stream", () => stage.until() > 0);
-      const mirrored = readdirSync(join(stage.folder, STREAM_FILES.objects)).filter((file) => file.endsWith(".json"));
-      // The new stream omits objects older than the listing margin, because its base backup holds them.
-      const keys = mirrored.map((file) => JSON.parse(readFileSync(join(stage.folder, "objects", file), "utf8")));
-      const kept = new Set(keys.map(({ bucket, key }) => `${bucket}/${key}`));
-      expect([kept.has(`${FILES}/hung`), existsSync(old)]).toEqual([true, false]);
-      stage.written = Object.fromEntries(Object.entries(stage.written).filter(([path]) => kept.has(path)));
-    });
+      test("lists the buckets after falling behind a burst of events", async () => {
+        stage.program!.kill("SIGSTOP");
+        for (let n = 0; n < MIN_EVENT_QUEUE_CAPACITY; n += 1) await stage.put(`burst/${n}`);
+        stage.link.requests = [];
+        stage.program!.kill("SIGCONT");
+        await stage.expectComplete();
+        expect(stage.link.requests).toContainEqual(expect.stringContaining("versions="));
+      });
 
-    test("does not advance while an object would use the disk reserve", async () => {
-      await stage.stop();
-      const until = stage.until();
-      await stage.put("no-room");
-      stage.start(Number.MAX_SAFE_INTEGER);
-      await eventually("the refusal", () => stage.output.includes("not enough disk space"));
-      await sleep(200);
-      expect(stage.until()).toBe(until);
-      await stage.stop();
-      stage.start();
-      await stage.expectComplete();
-    });
+      test("abandons a hung download when a new stream starts and the previous one is deleted", async () => {
+        stage.link.hangAfter = /\/hung\?/;
+        await stage.put("hung");
+        const written = Date.now();
+        await eventually("the download", () => stage.link.requests.some((request) => request.includes("/hung?")));
+        expect(stage.until()).toBeLessThanOrEqual(written);
+        stage.link.hangAfter = undefined;
+        const old = stage.folder;
+        stage.beginStream("b");
+        rmSync(old, { recursive: true });
+        await eventually("the new stream", () => stage.until() > 0);
+        const mirrored = readdirSync(join(stage.folder, STREAM_FILES.objects)).filter((file) => file.endsWith(".json"));
+        // The new stream omits objects older than the listing margin, because its base backup holds them.
+        const keys = mirrored.map((file) => JSON.parse(readFileSync(join(stage.folder, "objects", file), "utf8")));
+        const kept = new Set(keys.map(({ bucket, key }) => `${bucket}/${key}`));
+        expect([kept.has(`${FILES}/hung`), existsSync(old)]).toEqual([true, false]);
+        stage.written = Object.fromEntries(Object.entries(stage.written).filter(([path]) => kept.has(path)));
+      });
 
-    test("reconnects when its connections go silent", async () => {
-      stage.link.silence();
-      await stage.put("unannounced");
-      await stage.expectComplete();
-    });
-  });
+      test("does not advance while an object would use the disk reserve", async () => {
+        await stage.stop();
+        const until = stage.until();
+        await stage.put("no-room");
+        stage.start(Number.MAX_SAFE_INTEGER);
+        await eventually("the refusal", () => stage.output.includes("not enough disk space"));
+        await sleep(200);
+        expect(stage.until()).toBe(until);
+        await stage.stop();
+        stage.start();
+        await stage.expectComplete();
+      });
+
+      test("reconnects when its connections go silent", async () => {
+        stage.link.stallConnections();
+        await stage.put("unannounced");
+        await stage.expectComplete();
+      });
+    },
+  );

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { STREAM_FILES } from "../../../contracts/backup-stream";
-import { Batcher, LARGEST_BATCH, SHORTEST_QUEUE } from "../../../runtime/backup/mirror-events";
+import { EventBatcher, MAX_BATCH_SIZE, MIN_EVENT_QUEUE_CAPACITY } from "../../../runtime/backup/mirror-events";
 import { MirrorFolder } from "../../../runtime/backup/mirror-folder";
 
 /** Time on the data node's clock when the mirror's monotonic clock reads 0. */
@@ -18,11 +18,11 @@ function event(bucket: string, at: number, eTag = "0") {
 }
 
 describe("a batch", () => {
-  let batcher: Batcher;
-  beforeEach(() => void (batcher = new Batcher({ buckets: ["files"], markerBucket: "marker" })));
+  let batcher: EventBatcher;
+  beforeEach(() => void (batcher = new EventBatcher({ buckets: ["files"], markerBucket: "marker" })));
 
   function cut(sentAt: number, arrivedAt = sentAt + 2 * LATENCY_MS) {
-    batcher.expect("mine", sentAt);
+    batcher.expectMarker("mine", sentAt);
     return batcher.add(event("marker", sentAt + LATENCY_MS, "mine"), arrivedAt);
   }
   function publish(count: number, published: (n: number) => number, arrived: (n: number) => number) {
@@ -30,7 +30,7 @@ describe("a batch", () => {
   }
 
   test("ends at its own marker, with the marker's time and the versions in mirrored buckets", () => {
-    batcher.expect("mine", 0);
+    batcher.expectMarker("mine", 0);
     for (const other of [event("files", 1, "mine"), event("elsewhere", 2), event("marker", 3, "another mirror's")])
       expect(batcher.add(other, 5)).toBeUndefined();
     expect(cut(1_000)).toEqual({
@@ -51,8 +51,8 @@ describe("a batch", () => {
   });
 
   test.each([
-    [SHORTEST_QUEUE - 1, true],
-    [SHORTEST_QUEUE, false],
+    [MIN_EVENT_QUEUE_CAPACITY - 1, true],
+    [MIN_EVENT_QUEUE_CAPACITY, false],
   ])("with %i events in flight at once, complete is %s", (count, complete) => {
     publish(
       count,
@@ -65,7 +65,7 @@ describe("a batch", () => {
 
   test("is incomplete when the queue filled up across the previous marker", () => {
     publish(
-      SHORTEST_QUEUE - 2,
+      MIN_EVENT_QUEUE_CAPACITY - 2,
       (n) => n,
       () => 500,
     );
@@ -80,12 +80,12 @@ describe("a batch", () => {
 
   test("is incomplete when it exceeded its memory limit", () => {
     publish(
-      LARGEST_BATCH + 1,
+      MAX_BATCH_SIZE + 1,
       (n) => n * 5,
       (n) => n * 5 + LATENCY_MS,
     );
-    const batch = cut(LARGEST_BATCH * 6);
-    expect([batch?.complete, batch?.versions.length]).toEqual([false, LARGEST_BATCH]);
+    const batch = cut(MAX_BATCH_SIZE * 6);
+    expect([batch?.complete, batch?.versions.length]).toEqual([false, MAX_BATCH_SIZE]);
   });
 });
 
@@ -107,7 +107,7 @@ describe("objects may be missing", () => {
   });
 
   test("since objects-until, or since now if the data node's clock was set back", async () => {
-    await folder.advance(EPOCH);
+    await folder.markCompleteUntil(EPOCH);
     expect([folder.missingSince(EPOCH + 5), folder.missingSince(EPOCH - 5)]).toEqual([EPOCH, EPOCH - 5]);
   });
 });

@@ -14,12 +14,12 @@ export const POSTGRES_PATH = ["18", "17", "16", "15"]
   .join(":")
   .concat(":", process.env.PATH ?? "");
 
-const finds = (program: string) =>
+const isOnPath = (program: string) =>
   spawnSync("sh", ["-c", `command -v ${program}`], { env: { PATH: POSTGRES_PATH } }).status === 0;
 
 /** Returns the reason why Postgres tests cannot run on this machine, or undefined if they can. */
 export function postgresMissing(): string | undefined {
-  const missing = PROGRAMS.filter((program) => !finds(program));
+  const missing = PROGRAMS.filter((program) => !isOnPath(program));
   if (missing.length > 0) return `${missing.join(", ")} not found`;
   return process.getuid?.() === 0 && spawnSync("id", ["postgres"]).status !== 0
     ? "root may not run Postgres, and there is no user postgres"
@@ -51,14 +51,14 @@ export class PostgresServer {
    */
   static async create(args: readonly string[] = []): Promise<PostgresServer> {
     const root = mkdtempSync(join(tmpdir(), "gvfx-postgres-"));
-    const owner = process.getuid?.() === 0 ? { uid: number("-u"), gid: number("-g") } : {};
+    const owner = process.getuid?.() === 0 ? { uid: postgresAccountId("-u"), gid: postgresAccountId("-g") } : {};
     const server = new PostgresServer(root, join(root, "data"), await freePort(), owner, args);
     chmodSync(root, 0o755);
     mkdirSync(server.data, { mode: 0o700 });
     writeFileSync(join(root, "password"), "superuser-secret\n", { mode: 0o644 });
     writeFileSync(join(root, "pg_hba.conf"), HBA);
     if (owner.uid !== undefined) for (const path of [root, server.data]) chownSync(path, owner.uid, owner.gid!);
-    server.must("initdb", [
+    server.runOrThrow("initdb", [
       "-D",
       server.data,
       "-U",
@@ -75,7 +75,7 @@ export class PostgresServer {
   }
 
   /** Starts a second server with the same settings on a restored data folder. */
-  async on(folder: string): Promise<PostgresServer> {
+  async startOnFolder(folder: string): Promise<PostgresServer> {
     spawnSync("chown", ["-R", `${this.owner.uid ?? ""}`, folder]);
     chmodSync(folder, 0o700);
     const other = new PostgresServer(this.root, folder, await freePort(), this.owner, this.args);
@@ -84,7 +84,7 @@ export class PostgresServer {
   }
 
   async start(folder: string = this.data): Promise<void> {
-    const said: string[] = [];
+    const stderrChunks: string[] = [];
     this.child = spawn(
       "postgres",
       [
@@ -104,9 +104,9 @@ export class PostgresServer {
       ],
       { ...this.owner, env: { PATH: POSTGRES_PATH }, stdio: ["ignore", "ignore", "pipe"] },
     );
-    this.child.stderr!.setEncoding("utf8").on("data", (text: string) => said.push(text));
+    this.child.stderr!.setEncoding("utf8").on("data", (text: string) => stderrChunks.push(text));
     for (let tries = 0; tries < 300; tries++) {
-      if (this.child.exitCode !== null) throw new Error(said.join(""));
+      if (this.child.exitCode !== null) throw new Error(stderrChunks.join(""));
       if (
         spawnSync("psql", ["-h", this.root, "-p", String(this.port), "-U", "postgres", "-qAtc", "select 1"], {
           env: { PATH: POSTGRES_PATH },
@@ -115,12 +115,12 @@ export class PostgresServer {
         return;
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    throw new Error(said.join(""));
+    throw new Error(stderrChunks.join(""));
   }
 
   /** Runs SQL as the superuser over the Unix socket, and returns the output. */
   sql(text: string, database = "postgres"): string {
-    return this.must("psql", [
+    return this.runOrThrow("psql", [
       "-h",
       this.root,
       "-p",
@@ -138,8 +138,10 @@ export class PostgresServer {
   }
 
   /** Creates the roles and databases by running the Postgres job's script. */
-  roles(passwords: Readonly<Record<"CONVEX_DB_PASSWORD" | "APP_DB_PASSWORD" | "BACKUP_DB_PASSWORD", string>>): void {
-    this.must("bash", ["-c", ROLES], {
+  createRoles(
+    passwords: Readonly<Record<"CONVEX_DB_PASSWORD" | "APP_DB_PASSWORD" | "BACKUP_DB_PASSWORD", string>>,
+  ): void {
+    this.runOrThrow("bash", ["-c", ROLES], {
       PGHOST: "127.0.0.1",
       PGPORT: String(this.port),
       PGUSER: "postgres",
@@ -150,7 +152,7 @@ export class PostgresServer {
     });
   }
 
-  private must(program: string, args: readonly string[], env: Readonly<Record<string, string>> = {}): string {
+  private runOrThrow(program: string, args: readonly string[], env: Readonly<Record<string, string>> = {}): string {
     const { status, stdout, stderr } = spawnSync(program, args, {
       ...this.owner,
       env: { PATH: POSTGRES_PATH, LC_ALL: "C", ...env },
@@ -176,6 +178,6 @@ export class PostgresServer {
   }
 }
 
-function number(flag: "-u" | "-g"): number {
+function postgresAccountId(flag: "-u" | "-g"): number {
   return Number(spawnSync("id", [flag, "postgres"], { encoding: "utf8" }).stdout);
 }

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { StreamIdentity } from "../../../contracts/backup-stream";
 import { segmentName } from "./restic-task";
 
-const TICK = `
+const ADVANCE_MARK_SCRIPT = `
 const { renameSync, writeFileSync } = require("node:fs");
 const file = process.argv[1];
 setInterval(() => {
@@ -31,14 +31,16 @@ export class ReceiverDouble {
     this.write("../current", `${this.id}\n`);
     for (const segment of [1, 2, 3]) this.write(`wal/${segmentName(segment)}`, `segment ${segment}`);
     this.write(`wal/${segmentName(4)}.partial`, "open");
-    this.process = spawn(process.execPath, ["-e", TICK, join(this.folder, "mark.json")], { stdio: "ignore" });
+    this.process = spawn(process.execPath, ["-e", ADVANCE_MARK_SCRIPT, join(this.folder, "mark.json")], {
+      stdio: "ignore",
+    });
   }
 
   write(name: string, text: string): void {
     writeFileSync(join(this.folder, name), text);
   }
 
-  mirror(name: string, secondsAgo = 0): void {
+  addMirroredObject(name: string, secondsAgo = 0): void {
     const at = Date.now() / 1000 - secondsAgo;
     for (const file of [name, `${name}.json`]) {
       this.write(`objects/${file}`, file);

@@ -2,8 +2,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
-import type { Settings } from "../../../runtime/backup/run";
-import { dumped, runStep, SECRETS, settingsAt } from "./program";
+import type { BackupSettings } from "../../../runtime/backup/run";
+import { writeDumpResult, runStep, SECRETS, testSettings } from "./bundled-program";
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
 
@@ -22,7 +22,8 @@ afterEach(async () => {
   await services.stop();
 });
 
-const report = (changes: Partial<Settings> = {}) => runStep("report", folder, settingsAt(services.url, changes));
+const report = (changes: Partial<BackupSettings> = {}) =>
+  runStep("report", folder, testSettings(services.url, changes));
 const status = () => services.variable?.Items as (BackupStatus & Record<string, string>) | undefined;
 const RECOVERY_POINT = "2026-01-01T12:00:00Z";
 
@@ -35,7 +36,7 @@ const streamRow = (run: string, until: string) => `cd 1 stream ${run} s1 - ${unt
 const SUMMARY = '{"message_type":"summary","snapshot_id":"6a1f0c22","total_bytes_processed":12345}\n';
 
 /** Writes the step files of a run that stored a base backup. */
-function stored(point = RECOVERY_POINT): void {
+function writeStoredRun(point = RECOVERY_POINT): void {
   const began = String(Math.floor(Date.now() / 1000));
   const steps = { node: "server-2", repository: REPOSITORY, began, point, stored: SUMMARY, "base-summary": SUMMARY };
   for (const [name, text] of Object.entries(steps)) folder.write(`steps/${name}`, `${text}\n`);
@@ -44,7 +45,7 @@ function stored(point = RECOVERY_POINT): void {
 const nextRun = () => rmSync(folder.steps, { recursive: true });
 
 test("a success writes recovery point, snapshot and size to the status, and sends a heartbeat but no alert", async () => {
-  stored();
+  writeStoredRun();
   const { status: code, output } = await report();
   expect([code, output]).toEqual([0, expect.stringContaining(`stored as 6a1f0c22, recovery point ${RECOVERY_POINT}`)]);
   expect(status()).toEqual({
@@ -72,13 +73,13 @@ describe("with a stream", () => {
     baseRow("b1", at(0), at(1)) + streamRow("b1", at(2)),
   ].join("");
   beforeEach(async () => {
-    stored();
+    writeStoredRun();
     await report();
     nextRun();
   });
 
   test("the status names the unbroken range, and only a new recovery point sends a heartbeat", async () => {
-    stored(at(8));
+    writeStoredRun(at(8));
     rmSync(join(folder.steps, "base-summary"));
     folder.write("steps/stored", '{"snapshot_id":"77","total_bytes_processed":1}');
     folder.write("steps/stream", "s1\n");
@@ -103,7 +104,7 @@ describe("with a stream", () => {
 });
 
 test("a failure alerts once with its reason, keeps the last success and sends no heartbeat; the next success resolves it", async () => {
-  stored();
+  writeStoredRun();
   await report();
   const good = status()!;
   folder.remove();
@@ -124,7 +125,7 @@ test("a failure alerts once with its reason, keeps the last success and sends no
     }),
   ]);
   expect(services.heartbeats).toHaveLength(1);
-  stored("2026-01-01T12:40:00Z");
+  writeStoredRun("2026-01-01T12:40:00Z");
   await report();
   expect(services.alerts.slice(1)).toEqual([
     expect.objectContaining({ severity: "info", summary: "the backup works again" }),
@@ -134,8 +135,8 @@ test("a failure alerts once with its reason, keeps the last success and sends no
 
 test.each<[string, (folder: RunFolder) => void, RegExp]>([
   ["nothing was dumped", () => undefined, /log of the task database/],
-  ["nothing was collected", (run) => dumped(run), /log of the task collect/],
-  ["nothing was stored", (run) => (dumped(run), run.write("steps/collected", "x")), /log of the task restic/],
+  ["nothing was collected", (run) => writeDumpResult(run), /log of the task collect/],
+  ["nothing was stored", (run) => (writeDumpResult(run), run.write("steps/collected", "x")), /log of the task restic/],
 ])("reports a run that was killed before it recorded a reason: %s", async (_what, arrange, expected) => {
   folder.write("steps/plan", "backup=base\n");
   arrange(folder);
@@ -144,7 +145,7 @@ test.each<[string, (folder: RunFolder) => void, RegExp]>([
 });
 
 test("a warning alerts once, and stays in the status while it lasts", async () => {
-  stored();
+  writeStoredRun();
   folder.write("steps/warnings", "Consul gave no snapshot: it answered 500\n");
   await report();
   await report();
@@ -158,13 +159,13 @@ test("a warning alerts once, and stays in the status while it lasts", async () =
 });
 
 test("the off-site recovery point advances only after a copy, and is removed when copies are disabled", async () => {
-  stored();
+  writeStoredRun();
   folder.write("steps/copied", baseRow("b1", RECOVERY_POINT));
   await report({ copies: true });
   expect(status()?.copied).toBe(RECOVERY_POINT);
   folder.remove();
   folder = new RunFolder();
-  stored();
+  writeStoredRun();
   folder.write("steps/copy-failed", "no off-site copy in S3: refused\n");
   services.variable!.Items.copied = "2025-12-31T00:00:00Z";
   await report({ copies: true });
@@ -174,21 +175,21 @@ test("the off-site recovery point advances only after a copy, and is removed whe
 });
 
 test("only a check that finds no damage updates the time of the last successful check", async () => {
-  stored();
+  writeStoredRun();
   folder.write("steps/checked", "");
   await report();
   const checked = status()?.checked;
   expect(checked).toMatch(/Z$/);
   folder.remove();
   folder = new RunFolder();
-  stored();
+  writeStoredRun();
   folder.write("steps/check-failed", "the repository is damaged: pack 12 is not what it was\n");
   await report();
   expect(status()).toMatchObject({ checked, warning: expect.stringContaining("the repository is damaged") });
 });
 
 test("two concurrent reports lose no update", async () => {
-  stored();
+  writeStoredRun();
   services.conflicts = 1;
   await report();
   expect(status()).toMatchObject({ other: "1", snapshot: "6a1f0c22" });
@@ -196,16 +197,16 @@ test("two concurrent reports lose no update", async () => {
 
 describe("a changed repository", () => {
   const other = () => folder.write("steps/repository", "b2".repeat(32));
-  const again = async (changes: Partial<Settings> = {}, arrange: () => unknown = () => undefined) => {
+  const again = async (changes: Partial<BackupSettings> = {}, arrange: () => unknown = () => undefined) => {
     folder.remove();
     folder = new RunFolder();
-    stored();
+    writeStoredRun();
     other();
     arrange();
     await report(changes);
   };
   beforeEach(async () => {
-    stored();
+    writeStoredRun();
     await report();
   });
 

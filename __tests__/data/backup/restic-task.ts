@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RESTIC_SCRIPT } from "../../../constructs/jobs/backup-scripts";
-import { dumped } from "./program";
+import { writeDumpResult } from "./bundled-program";
 import type { RunFolder } from "./run-folder";
 
 export const resticMissing = (): string | undefined =>
@@ -38,11 +38,11 @@ export class ResticTask {
     };
     mkdirSync(this.volume);
     writeFileSync(join(folder.root, "key"), "the key\n");
-    this.fill("one");
+    this.writeBaseBackup("one");
   }
 
   /** Writes the files of a fake base backup that starts in the given WAL segment. */
-  fill(content: string | Buffer, segment = 2): void {
+  writeBaseBackup(content: string | Buffer, segment = 2): void {
     for (const [path, text] of [
       ["postgres/PG_VERSION", "17\n"],
       ["postgres/backup_label", `START WAL LOCATION: 0/${segment}000028 (file ${segmentName(segment)})\n`],
@@ -61,10 +61,10 @@ export class ResticTask {
   start(env: Readonly<Record<string, string>> = {}, { databaseAnswers = true } = {}) {
     this.folder.write("steps/cluster", "");
     if (databaseAnswers && !existsSync(join(this.folder.steps, "dumped"))) {
-      dumped(this.folder, new Date().toISOString().replace(/\.\d+/, ""));
+      writeDumpResult(this.folder, new Date().toISOString().replace(/\.\d+/, ""));
       this.folder.write("steps/collected", "");
     }
-    return this.folder.script("sh", RESTIC_SCRIPT, {
+    return this.folder.runScript("sh", RESTIC_SCRIPT, {
       NOMAD_ALLOC_ID: `run-${this.runs}`,
       BACKUP_MOUNT: this.volume,
       RESTIC_REPOSITORY: this.local,

@@ -26,14 +26,14 @@ describeUnless(resticMissing() ?? mountMissing(), "a full backup disk", () => {
     expect(mount(task.volume)).toBe(true);
     try {
       for (let run = 0; run < 2; run++) {
-        task.fill(randomBytes(8 * MIB));
+        task.writeBaseBackup(randomBytes(8 * MIB));
         expect(task.start({ BALLAST_MIB: "20" })).toMatchObject({ status: 0 });
         task.nextRun();
       }
       expect(() => writeFileSync(join(task.volume, "filler"), Buffer.alloc(48 * MIB))).toThrow(/ENOSPC/);
       expect(statfsSync(task.volume).bavail).toBe(0);
 
-      task.fill("small");
+      task.writeBaseBackup("small");
       // Deleting the 20 MiB ballast file is not enough to free the 24 MiB reserve, so the task must also prune.
       expect(task.start({ KEEP_LAST: "1", RESERVE_MIB: "24" })).toMatchObject({ status: 0, stderr: "" });
       expect(task.snapshots(task.local).map(({ tags }) => tags[1])).toEqual(["run:run-3"]);

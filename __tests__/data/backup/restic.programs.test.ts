@@ -10,8 +10,8 @@ import { describeUnless } from "../../systems/terraform/terraform";
 import { resticMissing, ResticTask } from "./restic-task";
 import { RunFolder } from "./run-folder";
 
-async function waitUntil(true_: () => boolean): Promise<void> {
-  for (const end = Date.now() + 10_000; !true_();) {
+async function waitUntil(condition: () => boolean): Promise<void> {
+  for (const end = Date.now() + 10_000; !condition();) {
     if (Date.now() > end) throw new Error("it did not come about within 10 s");
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
@@ -27,9 +27,9 @@ describeUnless(resticMissing(), "the repository", () => {
   afterEach(() => folder.remove());
 
   const local = () => task.local;
-  const copyAt = () => task.remote;
+  const remoteRepository = () => task.remote;
   const s3 = () => task.s3;
-  const fill = (content: string) => task.fill(content);
+  const fill = (content: string) => task.writeBaseBackup(content);
   const store = (env: Readonly<Record<string, string>> = {}) => task.start(env);
   const nextRun = () => task.nextRun();
   const restic = (repository: string, ...args: string[]) => task.restic(repository, ...args);
@@ -37,7 +37,7 @@ describeUnless(resticMissing(), "the repository", () => {
 
   test("is created if missing, holds every part of a run, and is checked on the first day only", () => {
     expect(store()).toMatchObject({ status: 0, stdout: expect.stringContaining("creating an empty one") });
-    expect(JSON.parse(folder.step("stored")!)).toMatchObject({
+    expect(JSON.parse(folder.readStep("stored")!)).toMatchObject({
       message_type: "summary",
       snapshot_id: expect.stringMatching(/^[0-9a-f]{8,}$/),
     });
@@ -51,11 +51,11 @@ describeUnless(resticMissing(), "the repository", () => {
       "gvfx",
       ["cluster", "manifest.json", "objects", "objects.jsonl", "postgres"],
     ]);
-    expect([folder.step("checked"), folder.step("check-failed")]).toEqual(["", undefined]);
+    expect([folder.readStep("checked"), folder.readStep("check-failed")]).toEqual(["", undefined]);
     expect(readdirSync(join(task.volume, "manifests"))).toEqual([`${snapshot.id}.json`]);
     nextRun();
     expect(store()).toMatchObject({ status: 0, stdout: expect.not.stringContaining("creating an empty one") });
-    expect(folder.step("checked")).toBeUndefined();
+    expect(folder.readStep("checked")).toBeUndefined();
   });
 
   test("keeps snapshots according to the retention settings", () => {
@@ -94,7 +94,7 @@ describeUnless(resticMissing(), "the repository", () => {
     });
     const former = join(folder.root, "former");
     writeFileSync(former, "the key\n");
-    for (const repository of [local(), copyAt()]) {
+    for (const repository of [local(), remoteRepository()]) {
       expect(snapshots(repository)).toHaveLength(2);
       expect(
         spawnSync("restic", ["--no-cache", "-r", repository, "--password-file", former, "cat", "config"]).status,
@@ -117,7 +117,7 @@ describeUnless(resticMissing(), "the repository", () => {
     writeFileSync(join(bin, "restic"), wrapper, { mode: 0o755 });
     expect(store({ PATH: `${bin}:${process.env.PATH}` }).status).toBe(0);
     expect(readFileSync(join(folder.root, "key"), "utf8")).toBe("rotated\n");
-    expect([folder.step("checked"), folder.step("check-failed")]).toEqual(["", undefined]);
+    expect([folder.readStep("checked"), folder.readStep("check-failed")]).toEqual(["", undefined]);
     expect(readdirSync(folder.root).filter((name) => name.startsWith("key."))).toEqual([]);
   });
 
@@ -126,12 +126,12 @@ describeUnless(resticMissing(), "the repository", () => {
     nextRun();
     writeFileSync(join(folder.root, "key"), "another key\n");
     const { status, stderr } = store();
-    expect([status, stderr, folder.step("stored")]).toEqual([
+    expect([status, stderr, folder.readStep("stored")]).toEqual([
       1,
       expect.stringContaining("does not open with the current key (ops/backup)"),
       undefined,
     ]);
-    expect(folder.step("failed")).toContain("does not open");
+    expect(folder.readStep("failed")).toContain("does not open");
   });
 
   test.each(["postgres", "objects", "objects.jsonl", "cluster", "manifest.json"])(
@@ -142,13 +142,13 @@ describeUnless(resticMissing(), "the repository", () => {
         status: 1,
         stderr: expect.stringMatching(new RegExp(`restic: ${part}.* is missing from the run`)),
       });
-      expect(folder.step("stored")).toBeUndefined();
+      expect(folder.readStep("stored")).toBeUndefined();
     },
   );
 
   /** Makes the next repository check read the given part (1 to 7) of the data. */
-  const checkNext = (part: number) => writeFileSync(join(folder.root, "volume/checked"), `0 ${part}\n`);
-  const onVolume = (name: string) =>
+  const setNextCheckPart = (part: number) => writeFileSync(join(folder.root, "volume/checked"), `0 ${part}\n`);
+  const readVolumeFile = (name: string) =>
     existsSync(join(folder.root, "volume", name))
       ? readFileSync(join(folder.root, "volume", name), "utf8").trim()
       : undefined;
@@ -168,53 +168,53 @@ describeUnless(resticMissing(), "the repository", () => {
     fill(randomBytes(2 ** 18).toString("base64"));
     expect(store(s3()).status).toBe(0);
     const file = largestPack();
-    const sound = readFileSync(file);
-    const broken = Buffer.from(sound);
+    const intact = readFileSync(file);
+    const broken = Buffer.from(intact);
     broken[1000] ^= 1;
     const put = (bytes: Buffer) => (rmSync(file), writeFileSync(file, bytes));
     put(broken);
     // `restic check` assigns a pack file to one of the seven parts by the first byte of the pack's id.
     const part = String((parseInt(basename(file).slice(0, 2), 16) % 7) + 1);
     nextRun();
-    checkNext(Number(part));
+    setNextCheckPart(Number(part));
     fill("two");
     expect(store({ ...s3(), KEEP_LAST: "9" }).status).toBe(0);
-    expect([folder.step("check-failed"), onVolume("damaged")]).toEqual([
+    expect([folder.readStep("check-failed"), readVolumeFile("damaged")]).toEqual([
       expect.stringMatching(new RegExp(`^part ${part} of 7 of the repository is damaged, so pruning is suspended`)),
       part,
     ]);
-    const before = [snapshots(local()).length, snapshots(copyAt()).length];
+    const before = [snapshots(local()).length, snapshots(remoteRepository()).length];
     for (const content of ["later", "later still"]) {
       nextRun();
       fill(content);
       expect(store({ ...s3(), KEEP_LAST: "1" }).status).toBe(0);
-      expect([folder.step("checked"), folder.step("check-failed")]).toEqual([
+      expect([folder.readStep("checked"), folder.readStep("check-failed")]).toEqual([
         undefined,
         expect.stringMatching(new RegExp(`^part ${part} of 7 of the repository is damaged`)),
       ]);
     }
-    expect([snapshots(local()).length, snapshots(copyAt()).length]).toEqual(before.map((count) => count + 2));
+    expect([snapshots(local()).length, snapshots(remoteRepository()).length]).toEqual(before.map((count) => count + 2));
     // A check that times out must not count as passed.
     nextRun();
-    expect(store({ ...hanging("check"), KEEP_LAST: "1", RUN_SECONDS: "0" }).status).toBe(0);
-    expect([onVolume("damaged"), folder.step("check-failed")]).toEqual([
+    expect(store({ ...withHangingCommand("check"), KEEP_LAST: "1", RUN_SECONDS: "0" }).status).toBe(0);
+    expect([readVolumeFile("damaged"), folder.readStep("check-failed")]).toEqual([
       part,
       expect.stringMatching(/could not be checked in this run.*\n.*was found damaged and has not passed a check since/),
     ]);
-    put(sound);
+    put(intact);
     nextRun();
     expect(store({ KEEP_LAST: "1", KEEP_DAILY: "0", KEEP_WEEKLY: "0" }).status).toBe(0);
-    expect([onVolume("damaged"), folder.step("check-failed"), folder.step("checked")]).toEqual([
+    expect([readVolumeFile("damaged"), folder.readStep("check-failed"), folder.readStep("checked")]).toEqual([
       undefined,
       undefined,
       "",
     ]);
-    expect(onVolume("checked")).toMatch(new RegExp(` ${(Number(part) % 7) + 1}$`));
+    expect(readVolumeFile("checked")).toMatch(new RegExp(` ${(Number(part) % 7) + 1}$`));
     expect(snapshots(local())).toHaveLength(1);
   }, 120_000);
 
   /** Returns an environment in which the given restic subcommand hangs until it times out. */
-  function hanging(command: string): Readonly<Record<string, string>> {
+  function withHangingCommand(command: string): Readonly<Record<string, string>> {
     const bin = join(folder.root, "bin");
     mkdirSync(bin, { recursive: true });
     writeFileSync(
@@ -232,8 +232,13 @@ describeUnless(resticMissing(), "the repository", () => {
   }
 
   test("planted: a run past its interval limits the check to two minutes, and reports a check that times out", () => {
-    expect(store({ ...hanging("check"), RUN_SECONDS: "-100000" }).status).toBe(0);
-    expect([folder.step("stored"), folder.step("checked"), folder.step("check-failed"), onVolume("damaged")]).toEqual([
+    expect(store({ ...withHangingCommand("check"), RUN_SECONDS: "-100000" }).status).toBe(0);
+    expect([
+      folder.readStep("stored"),
+      folder.readStep("checked"),
+      folder.readStep("check-failed"),
+      readVolumeFile("damaged"),
+    ]).toEqual([
       expect.stringContaining("snapshot_id"),
       undefined,
       expect.stringContaining("could not be checked in this run"),
@@ -286,30 +291,30 @@ describeUnless(resticMissing(), "the repository", () => {
       status: 1,
       stderr: expect.stringMatching(/only 0 MiB are free .*1 MiB are reserved.*free disk space/),
     });
-    expect(folder.step("stored")).toBeUndefined();
+    expect(folder.readStep("stored")).toBeUndefined();
   });
 
   test("planted: a changed repository is recorded by its id, and the operator's acceptance applies once", () => {
     expect(store().status).toBe(0);
-    const first = folder.step("repository");
+    const first = folder.readStep("repository");
     expect(first).toMatch(/^[0-9a-f]{64}\n$/);
     nextRun();
     rmSync(local(), { recursive: true });
     writeFileSync(join(folder.root, "volume/accept-repository"), "");
     expect(store().status).toBe(0);
-    expect([folder.step("repository") === first, folder.step("accepted"), onVolume("accept-repository")]).toEqual([
-      false,
-      "",
-      undefined,
-    ]);
+    expect([
+      folder.readStep("repository") === first,
+      folder.readStep("accepted"),
+      readVolumeFile("accept-repository"),
+    ]).toEqual([false, "", undefined]);
     nextRun();
     expect(store().status).toBe(0);
-    expect(folder.step("accepted")).toBeUndefined();
+    expect(folder.readStep("accepted")).toBeUndefined();
   });
 
   test("creates a matching off-site copy, and keeps it up to date", () => {
     expect(store(s3())).toMatchObject({ status: 0 });
-    expect([folder.step("copied"), folder.step("copy-failed")]).toEqual([
+    expect([folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([
       expect.stringContaining(" base run-1 "),
       undefined,
     ]);
@@ -317,9 +322,9 @@ describeUnless(resticMissing(), "the repository", () => {
     fill("two");
     const { stdout, stderr } = store(s3());
     expect(stdout + stderr).not.toContain("s3-secret");
-    expect(snapshots(copyAt())).toHaveLength(2);
-    expect(restic(copyAt(), "dump", "latest", `${folder.data}/objects/convex-files/a/b`).stdout).toBe("two");
-    expect(restic(copyAt(), "check", "--read-data").status).toBe(0);
+    expect(snapshots(remoteRepository())).toHaveLength(2);
+    expect(restic(remoteRepository(), "dump", "latest", `${folder.data}/objects/convex-files/a/b`).stdout).toBe("two");
+    expect(restic(remoteRepository(), "check", "--read-data").status).toBe(0);
   });
 
   test("after a total loss the new repository splits files like S3, and S3 keeps the old backups", () => {
@@ -329,19 +334,19 @@ describeUnless(resticMissing(), "the repository", () => {
     mkdirSync(task.volume);
     expect(store(s3()).status).toBe(0);
     const chunker = (repository: string) => JSON.parse(restic(repository, "cat", "config").stdout).chunker_polynomial;
-    expect(chunker(local())).toBe(chunker(copyAt()));
-    expect(snapshots(copyAt()).map(({ tags }) => tags[1])).toEqual(["run:run-1", "run:run-2"]);
+    expect(chunker(local())).toBe(chunker(remoteRepository()));
+    expect(snapshots(remoteRepository()).map(({ tags }) => tags[1])).toEqual(["run:run-1", "run:run-2"]);
   });
 
   test("a failed off-site copy is recorded, but does not fail the run", () => {
     expect(store({ ...s3(), BACKUP_S3_SECRET_KEY: "" }).status).toBe(0);
-    expect([folder.step("copied"), folder.step("copy-failed")]).toEqual([
+    expect([folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([
       undefined,
       expect.stringContaining("BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)"),
     ]);
     expect(existsSync(join(folder.data, "steps/stored"))).toBe(true);
-    writeFileSync(copyAt(), "a file in its place");
+    writeFileSync(remoteRepository(), "a file in its place");
     expect(store(s3()).status).toBe(0);
-    expect(folder.step("copy-failed")).toContain("no off-site copy in S3: ");
+    expect(folder.readStep("copy-failed")).toContain("no off-site copy in S3: ");
   });
 });

@@ -32,8 +32,10 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
   const base = () => readFileSync(join(receiver.folder, "base"), "utf8").trim();
   function run(env: Readonly<Record<string, string>> = {}): string | undefined {
     expect(task.start(env)).toMatchObject({ status: 0 });
-    expect(["stream-warning", "copy-failed", "check-failed"].map((step) => folder.step(step) ?? "").join("")).toBe("");
-    return /backup=(\w+)/.exec(folder.step("plan")!)?.[1];
+    expect(["stream-warning", "copy-failed", "check-failed"].map((step) => folder.readStep(step) ?? "").join("")).toBe(
+      "",
+    );
+    return /backup=(\w+)/.exec(folder.readStep("plan")!)?.[1];
   }
   /**
    * Returns an environment with a restic wrapper that first runs `action` if the arguments match the shell `case`
@@ -49,33 +51,33 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
 
   test("takes a base, then stores only what changed, then a new base without a gap; S3 catches up", () => {
     receiver = new ReceiverDouble(task.volume);
-    receiver.mirror("1-old", 600);
-    receiver.mirror("2-recent");
+    receiver.addMirroredObject("1-old", 600);
+    receiver.addMirroredObject("2-recent");
     const began = new Date().toISOString();
-    expect([run(), base(), folder.step("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
+    expect([run(), base(), folder.readStep("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
     expect(files("wal")).toEqual([segmentName(2), segmentName(3), `${segmentName(4)}.partial`]);
     expect(files("objects")).toEqual(["2-recent", "2-recent.json"]);
 
     task.nextRun();
-    receiver.mirror("3-new");
+    receiver.addMirroredObject("3-new");
     receiver.write("objects/4-incomplete", "no .json yet");
     expect(run()).toBe("stream");
     // The five unmodified files are two WAL segments, an object, its metadata file and the cluster snapshot.
-    expect(JSON.parse(folder.step("stored")!)).toMatchObject({ files_new: 2, files_unmodified: 5 });
+    expect(JSON.parse(folder.readStep("stored")!)).toMatchObject({ files_new: 2, files_unmodified: 5 });
     const [first, stream, ...rest] = task.snapshots(task.local);
     expect([name(first), name(stream), rest]).toEqual(["run-1", "stream of run-1", []]);
     expect(tag(first, "stream:")).toBe(receiver.id);
     expect(tag(first, "from:")! > began).toBe(true);
     const staged = (path: string) =>
       task.restic(task.local, "dump", stream.id, join(task.volume, "staged", path)).stdout;
-    expect([JSON.parse(staged("mark.json")).time, folder.step("point")!.trim()]).toEqual(
+    expect([JSON.parse(staged("mark.json")).time, folder.readStep("point")!.trim()]).toEqual(
       Array(2).fill(tag(stream, "until:")),
     );
     expect(staged(`wal/${segmentName(4)}.partial`)).toBe("open");
     expect(existsSync(join(task.volume, "staged"))).toBe(false);
 
     task.nextRun();
-    task.fill("two", 3);
+    task.writeBaseBackup("two", 3);
     expect([run({ ...task.s3, BASE_SECONDS: "0" }), base()]).toEqual(["base", "run-3"]);
     expect(files("wal")).toEqual([segmentName(3), `${segmentName(4)}.partial`]);
     for (const repository of [task.local, task.remote]) {
@@ -89,12 +91,12 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     receiver = new ReceiverDouble(task.volume);
     run();
     task.nextRun();
-    task.fill("two", 3);
+    task.writeBaseBackup("two", 3);
     writeFileSync(join(task.volume, "base-due"), "");
     // Get the script's PID from the name of its temporary key file, `key.<pid>`.
     const kill = `[ ! -e ${folder.steps}/base-summary ] || { kill -KILL $(ls ${folder.root} | sed -n 's/^key\\.//p'); exit 1; }`;
     expect(task.start(intercept("*gvfx-stream,*", kill)).status).toBeNull();
-    expect([base(), files("wal")[0], folder.step("stored")]).toEqual(["run-1", segmentName(2), undefined]);
+    expect([base(), files("wal")[0], folder.readStep("stored")]).toEqual(["run-1", segmentName(2), undefined]);
     expect([run(), base(), existsSync(join(task.volume, "base-due"))]).toEqual(["base", "run-2", false]);
     expect(task.snapshots(task.local).map(name)).toEqual(["run-1", "run-2", "stream of run-1", "stream of run-2"]);
   });
@@ -105,7 +107,7 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
   ])("planted: a stream with %j is not linked", (identity, reason) => {
     receiver = new ReceiverDouble(task.volume, identity);
     expect(task.start().status).toBe(0);
-    expect(folder.step("stream-warning")).toContain(reason);
+    expect(folder.readStep("stream-warning")).toContain(reason);
     expect(task.snapshots(task.local).map((snapshot) => tag(snapshot, "stream:"))).toEqual([undefined]);
     expect([existsSync(join(receiver.folder, "base")), files("wal").length]).toEqual([false, 4]);
   });
@@ -121,8 +123,8 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     task.nextRun();
     const here = { DATA_NODE: "server-2" };
     expect(task.start({ ...here, ...intercept("*gvfx-stream,*", "exit 1") }).status).toBe(0);
-    expect([folder.step("stream-warning"), base()]).toEqual([expect.stringContaining("cannot be stored"), "run-1"]);
-    expect(folder.step("plan")).toBe("backup=base\nreserveMib=2\nstream=\n");
+    expect([folder.readStep("stream-warning"), base()]).toEqual([expect.stringContaining("cannot be stored"), "run-1"]);
+    expect(folder.readStep("plan")).toBe("backup=base\nreserveMib=2\nstream=\n");
 
     // Postgres does not respond, so Nomad stops the task while it waits for the base backup.
     task.nextRun();
@@ -134,7 +136,7 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
       { mode: 0o755 },
     );
     const stopped = task.start({ ...here, ...task.s3, PATH: `${bin}:${process.env.PATH}` }, { databaseAnswers: false });
-    expect({ ...stopped, stored: folder.step("stored") }).toMatchObject({ status: null, stored: undefined });
+    expect({ ...stopped, stored: folder.readStep("stored") }).toMatchObject({ status: null, stored: undefined });
     expect(task.snapshots(task.remote).map((snapshot) => tag(snapshot, "until:") ?? name(snapshot))).toEqual([
       "run-1",
       "run-2",

@@ -11,40 +11,44 @@ const DAY = 24 * HOUR;
 const START = Date.parse("2026-01-05T00:00:00Z") / 1000;
 const iso = (seconds: number): string => new Date((START + seconds) * 1000).toISOString();
 
-interface Listed {
+interface ListedSnapshot {
   readonly name: string;
   readonly time: string;
   readonly tags: readonly string[];
 }
-const legacy = (name: string, at: number, ...more: string[]): Listed => ({
+const legacySnapshot = (name: string, at: number, ...more: string[]): ListedSnapshot => ({
   name,
   time: iso(at),
   tags: ["gvfx", ...more],
 });
-const base = (name: string, at: number, system = "1"): Listed => legacy(name, at, `run:${name}`, `system:${system}`);
-const stream = (of: string, at: number, name = `${of}+`): Listed => ({
+const baseSnapshot = (name: string, at: number, system = "1"): ListedSnapshot =>
+  legacySnapshot(name, at, `run:${name}`, `system:${system}`);
+const streamSnapshot = (of: string, at: number, name = `${of}+`): ListedSnapshot => ({
   name,
   time: iso(at),
   tags: ["gvfx-stream", "stream:s", `base:${of}`, `until:${iso(at - 1)}`],
 });
 /** Returns one base backup per day, each with a stream snapshot that extends past the next day's base backup. */
-const days = (count: number, from = 0): Listed[] =>
+const dailyBackups = (count: number, from = 0): ListedSnapshot[] =>
   Array.from({ length: count }, (_, n) => from + n).flatMap((n) => [
-    base(`d${n}`, n * DAY + HOUR),
-    stream(`d${n}`, (n + 1) * DAY + HOUR + 60),
+    baseSnapshot(`d${n}`, n * DAY + HOUR),
+    streamSnapshot(`d${n}`, (n + 1) * DAY + HOUR + 60),
   ]);
 
 const awk = (input: string, ...args: string[]): string[] =>
   execFileSync("awk", args, { input, encoding: "utf8" }).split("\n").filter(Boolean);
-function table(snapshots: readonly Listed[]): string[] {
+function snapshotTable(snapshots: readonly ListedSnapshot[]): string[] {
   const listing = snapshots.map(({ name, time, tags }) => {
     const id = Buffer.from(name).toString("hex");
     return { time, tree: "00", paths: ["/a"], uid: 0, tags, summary: { backup_start: time }, id, short_id: "ff" };
   });
   return awk(`${JSON.stringify(listing)}\n`, TABLE_PROGRAM);
 }
-function kept(snapshots: readonly Listed[], policy: Readonly<Record<string, string | number>> = {}): string[] {
-  const rows = table(snapshots).sort((a, b) => Number(b.split(" ")[1]) - Number(a.split(" ")[1]));
+function keptSnapshots(
+  snapshots: readonly ListedSnapshot[],
+  policy: Readonly<Record<string, string | number>> = {},
+): string[] {
+  const rows = snapshotTable(snapshots).sort((a, b) => Number(b.split(" ")[1]) - Number(a.split(" ")[1]));
   const variables = Object.entries({ keepLast: 2, keepDaily: 0, keepWeekly: 0, keepWal: 2 * DAY, live: "", ...policy });
   return awk(
     `${rows.join("\n")}\n`,
@@ -59,64 +63,75 @@ test.each([
   "2026-12-31T01:02:03.5+05:30",
   "2026-03-01T22:00:00-08:00",
 ])("parses the time %s", (time) => {
-  expect(Number(table([{ name: "a", time, tags: ["gvfx"] }])[0].split(" ")[1])).toBe(Date.parse(time) / 1000);
+  expect(Number(snapshotTable([{ name: "a", time, tags: ["gvfx"] }])[0].split(" ")[1])).toBe(Date.parse(time) / 1000);
 });
 
 test("an empty listing, and snapshots of other programs, give no rows", () => {
-  expect([table([]), table([{ name: "a", time: iso(0), tags: ["gvfx-other"] }])]).toEqual([[], []]);
+  expect([snapshotTable([]), snapshotTable([{ name: "a", time: iso(0), tags: ["gvfx-other"] }])]).toEqual([[], []]);
 });
 
 test("keeps one stream snapshot per base for keepWal, newest base first and each before its stream", () => {
-  expect(kept([...days(4), stream("d3", 3 * DAY + 2 * HOUR, "superseded")])).toEqual(["d3", "d3+", "d2", "d2+"]);
-});
-
-test("keeps the base whose range contains the start of keepWal", () => {
-  expect(kept([...days(3), base("new", 3 * DAY + HOUR), stream("new", 3 * DAY + 2 * HOUR)])).toEqual([
-    "new",
-    "new+",
+  expect(keptSnapshots([...dailyBackups(4), streamSnapshot("d3", 3 * DAY + 2 * HOUR, "superseded")])).toEqual([
+    "d3",
+    "d3+",
     "d2",
     "d2+",
-    "d1",
-    "d1+",
   ]);
 });
 
+test("keeps the base whose range contains the start of keepWal", () => {
+  expect(
+    keptSnapshots([...dailyBackups(3), baseSnapshot("new", 3 * DAY + HOUR), streamSnapshot("new", 3 * DAY + 2 * HOUR)]),
+  ).toEqual(["new", "new+", "d2", "d2+", "d1", "d1+"]);
+});
+
 test("keeps older bases by day and by week, without their streams", () => {
-  expect(kept(days(16), { keepWal: DAY, keepDaily: 3, keepWeekly: 3 })).toEqual(["d15", "d15+", "d14", "d13", "d6"]);
+  expect(keptSnapshots(dailyBackups(16), { keepWal: DAY, keepDaily: 3, keepWeekly: 3 })).toEqual([
+    "d15",
+    "d15+",
+    "d14",
+    "d13",
+    "d6",
+  ]);
 });
 
 test("keepLast counts bases without a stream, until streams cover keepWal", () => {
-  const old = [legacy("a", 0), legacy("b", 600), base("c", 1200)];
-  expect(kept(old)).toEqual(["c", "b"]);
-  expect(kept([...old, ...days(1)])).toEqual(["d0", "d0+", "c", "b"]);
-  expect(kept([...old, ...days(2)])).toEqual(["d1", "d1+", "d0", "d0+"]);
+  const old = [legacySnapshot("a", 0), legacySnapshot("b", 600), baseSnapshot("c", 1200)];
+  expect(keptSnapshots(old)).toEqual(["c", "b"]);
+  expect(keptSnapshots([...old, ...dailyBackups(1)])).toEqual(["d0", "d0+", "c", "b"]);
+  expect(keptSnapshots([...old, ...dailyBackups(2)])).toEqual(["d1", "d1+", "d0", "d0+"]);
 });
 
 test("fallback runs do not expire the streams before them", () => {
-  const fallback = [10, 11, 12].map((day) => base(`f${day}`, day * DAY));
-  expect(kept([...days(1), ...fallback])).toEqual(["f12", "f11", "d0", "d0+"]);
+  const fallback = [10, 11, 12].map((day) => baseSnapshot(`f${day}`, day * DAY));
+  expect(keptSnapshots([...dailyBackups(1), ...fallback])).toEqual(["f12", "f11", "d0", "d0+"]);
 });
 
 test("a platform rebuilt after a month expires nothing", () => {
-  const rebuilt = [base("new", 30 * DAY, "2"), stream("new", 30 * DAY + 600)];
-  expect(kept([...days(2), ...rebuilt])).toEqual(["new", "new+", "d1", "d1+", "d0", "d0+"]);
+  const rebuilt = [baseSnapshot("new", 30 * DAY, "2"), streamSnapshot("new", 30 * DAY + 600)];
+  expect(keptSnapshots([...dailyBackups(2), ...rebuilt])).toEqual(["new", "new+", "d1", "d1+", "d0", "d0+"]);
 });
 
 test("the empty database of a rebuilt platform does not replace the day's backup", () => {
-  const empty = [1, 2, 3].map((n) => base(`e${n}`, n * HOUR, "2"));
-  expect(kept([base("real", 0), ...empty], { keepDaily: 1 })).toEqual(["e3", "e2", "real"]);
+  const empty = [1, 2, 3].map((n) => baseSnapshot(`e${n}`, n * HOUR, "2"));
+  expect(keptSnapshots([baseSnapshot("real", 0), ...empty], { keepDaily: 1 })).toEqual(["e3", "e2", "real"]);
 });
 
 test("keeps a base while a stream's folder refers to it", () => {
-  expect(kept(days(4), { keepWal: DAY, live: "d0 " })).toEqual(["d3", "d3+", "d0", "d0+"]);
+  expect(keptSnapshots(dailyBackups(4), { keepWal: DAY, live: "d0 " })).toEqual(["d3", "d3+", "d0", "d0+"]);
 });
 
 test("always keeps the newest base, and an operator-tagged snapshot with its base", () => {
-  const pinned = { ...stream("d0", 2 * HOUR, "pinned"), tags: [...stream("d0", 2 * HOUR).tags, "keep"] };
-  const all = [legacy("audit", 0, "keep"), ...days(2), pinned, base("last", 5 * DAY)];
-  expect(kept(all, { keepLast: 0, keepWal: 0 })).toEqual(["last", "d0", "audit", "pinned"]);
+  const pinned = {
+    ...streamSnapshot("d0", 2 * HOUR, "pinned"),
+    tags: [...streamSnapshot("d0", 2 * HOUR).tags, "keep"],
+  };
+  const all = [legacySnapshot("audit", 0, "keep"), ...dailyBackups(2), pinned, baseSnapshot("last", 5 * DAY)];
+  expect(keptSnapshots(all, { keepLast: 0, keepWal: 0 })).toEqual(["last", "d0", "audit", "pinned"]);
 });
 
 test("a stream snapshot whose base is in the other repository stays for keepWal", () => {
-  expect(kept([stream("old", 0), stream("recent", 3 * DAY), base("b", 4 * DAY)])).toEqual(["b", "recent+"]);
+  expect(
+    keptSnapshots([streamSnapshot("old", 0), streamSnapshot("recent", 3 * DAY), baseSnapshot("b", 4 * DAY)]),
+  ).toEqual(["b", "recent+"]);
 });

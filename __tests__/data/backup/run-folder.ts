@@ -14,7 +14,7 @@ export class RunFolder {
   }
 
   /** Runs one of the backup job's scripts with the environment variables of its task. */
-  script(shell: "bash" | "sh", text: string, env: Readonly<Record<string, string>>) {
+  runScript(shell: "bash" | "sh", text: string, env: Readonly<Record<string, string>>) {
     const { status, stdout, stderr } = spawnSync(shell, ["-c", text], {
       env: {
         PATH: process.env.PATH ?? "",
@@ -30,7 +30,7 @@ export class RunFolder {
   }
 
   /** Returns the content of a step file, or undefined if no task has written it. */
-  step(name: string): string | undefined {
+  readStep(name: string): string | undefined {
     const file = join(this.steps, name);
     return existsSync(file) ? readFileSync(file, "utf8") : undefined;
   }

@@ -19,7 +19,7 @@ const docker = (...args: string[]) => spawnSync("docker", args, { encoding: "utf
 const succeeds = (command: string, ...args: string[]) =>
   spawnSync(command, args, { stdio: "ignore", timeout: 60_000 }).status === 0;
 
-function missing(): string | undefined {
+function missingPrerequisite(): string | undefined {
   if (!succeeds("restic", "version")) return "restic not found";
   if (!succeeds("docker", "version")) return "no Docker engine answers";
   return succeeds("docker", "image", "inspect", IMAGE) ? undefined : `no image ${IMAGE} here`;
@@ -29,7 +29,7 @@ function missing(): string | undefined {
  * Returns a reason to skip if restic is older than production's 0.18, which only reports a missing bucket. restic 0.14
  * creates the bucket.
  */
-function olderRestic(): string | undefined {
+function outdatedResticReason(): string | undefined {
   const { stdout } = spawnSync("restic", ["version"], { encoding: "utf8" });
   return /^restic 0\.(\d|1[0-7])\./.test(stdout) ? "restic is older than 0.18" : undefined;
 }
@@ -42,7 +42,7 @@ const freePort = () =>
     });
   });
 
-describeUnless(missing(), "the second copy in S3", () => {
+describeUnless(missingPrerequisite(), "the second copy in S3", () => {
   let folder: RunFolder;
   let task: ResticTask;
   let repository: string;
@@ -89,7 +89,7 @@ describeUnless(missing(), "the second copy in S3", () => {
 
   /** Runs the `restic` task on a backup with the given content, with the S3 copy enabled. */
   function store(content: string, env: Readonly<Record<string, string>> = {}) {
-    task.fill(content);
+    task.writeBaseBackup(content);
     return task.start({
       S3_REPOSITORY: repository,
       S3_REGION: "us-east-1",
@@ -112,7 +112,7 @@ describeUnless(missing(), "the second copy in S3", () => {
   test("is created, stays up to date, and restores the data after the node with the local repository is lost", () => {
     for (const content of ["one", "two"]) {
       const { status, stdout, stderr } = store(content);
-      expect({ status, failed: folder.step("copy-failed"), copied: folder.step("copied"), stderr }).toEqual({
+      expect({ status, failed: folder.readStep("copy-failed"), copied: folder.readStep("copied"), stderr }).toEqual({
         status: 0,
         failed: undefined,
         copied: expect.stringContaining(" base run-1 "),
@@ -131,7 +131,7 @@ describeUnless(missing(), "the second copy in S3", () => {
     const { status } = store("three", { BACKUP_S3_SECRET_KEY: "not-the-secret", STEP_SECONDS: "3600" });
     // The task fails within seconds on an idle machine. By itself, restic would retry for 15 minutes.
     expect(Date.now() - began).toBeLessThan(90_000);
-    expect([status, folder.step("copied"), folder.step("copy-failed")]).toEqual([
+    expect([status, folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([
       0,
       undefined,
       expect.stringMatching(/no off-site copy in S3: .*signature/i),
@@ -139,21 +139,21 @@ describeUnless(missing(), "the second copy in S3", () => {
     expect(JSON.parse(fromS3("snapshots", "--json").stdout)).toHaveLength(2);
   }, 120_000);
 
-  describeUnless(olderRestic(), "a missing bucket", () => {
+  describeUnless(outdatedResticReason(), "a missing bucket", () => {
     test("is reported, and the first run after it is created catches up", async () => {
       const late = { S3_REPOSITORY: `s3:${address}/created-late` };
       task.nextRun();
-      expect([store("four", late).status, folder.step("copied"), folder.step("copy-failed")]).toEqual([
+      expect([store("four", late).status, folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([
         0,
         undefined,
         expect.stringMatching(/no off-site copy in S3: .*bucket does not exist/),
       ]);
-      const missed = folder.step("local")!.split(" ")[1];
+      const missed = folder.readStep("local")!.split(" ")[1];
 
       expect(await createBucket("created-late")).toBe(true);
       task.nextRun();
-      expect([store("five", late).status, folder.step("copy-failed")]).toEqual([0, undefined]);
-      expect(folder.step("s3")).toContain(` ${missed} base `);
+      expect([store("five", late).status, folder.readStep("copy-failed")]).toEqual([0, undefined]);
+      expect(folder.readStep("s3")).toContain(` ${missed} base `);
     }, 180_000);
   });
 });

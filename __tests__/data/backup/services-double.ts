@@ -14,7 +14,7 @@ export interface StoredVersion {
   type?: string;
 }
 
-const xml = (text: string) => text.replace(/[&<>"']/g, (c) => `&#${c.charCodeAt(0)};`);
+const escapeXml = (text: string) => text.replace(/[&<>"']/g, (c) => `&#${c.charCodeAt(0)};`);
 const archive = gzipSync("a snapshot");
 
 export class ServicesDouble {
@@ -23,12 +23,12 @@ export class ServicesDouble {
   /** Object versions by bucket, oldest first. A version without a body is a delete marker. */
   readonly buckets = new Map<string, StoredVersion[]>();
   /** Number of versions per listing page. */
-  page = 3;
+  pageSize = 3;
   unversioned = new Set<string>();
   /** Number of 503 responses to send before an object's download succeeds, by key. */
-  readonly failing = new Map<string, number>();
+  readonly failuresByKey = new Map<string, number>();
   /** Number of bytes to truncate from an object's download, by key. */
-  readonly cut = new Map<string, number>();
+  readonly truncatedBytes = new Map<string, number>();
   snapshot = { nomad: archive, consul: archive, vault: archive, status: 200, digest: true };
   variable: { Items: Record<string, string>; ModifyIndex: number } | undefined;
   /** Number of upcoming writes to the Nomad variable that fail with a check-and-set conflict. */
@@ -37,10 +37,10 @@ export class ServicesDouble {
   refusedAlerts = 0;
   readonly alerts: Record<string, string>[] = [];
   readonly heartbeats: (string | undefined)[] = [];
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
 
   async start(): Promise<void> {
-    this.server = createServer((req, res) => void this.answer(req, res));
+    this.server = createServer((req, res) => void this.handleRequest(req, res));
     await new Promise<void>((resolve) => this.server!.listen(0, "127.0.0.1", resolve));
     this.url = `http://127.0.0.1:${(this.server.address() as { port: number }).port}`;
   }
@@ -52,12 +52,12 @@ export class ServicesDouble {
     });
   }
 
-  private async answer(req: IncomingMessage, res: ServerResponse): Promise<void> {
+  private async handleRequest(req: IncomingMessage, res: ServerResponse): Promise<void> {
     const chunks: Buffer[] = [];
     for await (const chunk of req) chunks.push(chunk as Buffer);
     const body = Buffer.concat(chunks).toString();
     const url = new URL(req.url!, this.url);
-    this.asked.push(`${req.method} ${req.url}`);
+    this.requests.push(`${req.method} ${req.url}`);
     const send = (status: number, text: string | Buffer, headers: Record<string, string> = {}) =>
       void res.writeHead(status, headers).end(text);
     const token = (name: string, value: string) => req.headers[name] === value;
@@ -72,7 +72,9 @@ export class ServicesDouble {
     }
     if (url.pathname === "/heartbeat") return (void this.heartbeats.push(req.headers.authorization), send(200, ""));
     if (url.pathname.startsWith("/v1/var/"))
-      return token("x-nomad-token", "nomad-secret") ? this.variableAnswer(req.method!, url, body, send) : send(403, "");
+      return token("x-nomad-token", "nomad-secret")
+        ? this.handleVariableRequest(req.method!, url, body, send)
+        : send(403, "");
     // A Vault standby redirects to the active server.
     if (url.pathname.startsWith("/standby/"))
       return send(307, "", { location: `${this.url}${url.pathname.slice("/standby".length)}` });
@@ -81,9 +83,9 @@ export class ServicesDouble {
       "/v1/snapshot": ["consul", "x-consul-token", "consul-secret"],
       "/v1/sys/storage/raft/snapshot": ["vault", "x-vault-token", "vault-secret"],
     } as const;
-    const asked = snapshots[url.pathname as keyof typeof snapshots];
-    if (asked) {
-      const [name, header, secret] = asked;
+    const endpoint = snapshots[url.pathname as keyof typeof snapshots];
+    if (endpoint) {
+      const [name, header, secret] = endpoint;
       const sum = createHash("sha256").update(archive).digest("base64");
       return token(header, secret)
         ? send(
@@ -93,10 +95,15 @@ export class ServicesDouble {
           )
         : send(403, "");
     }
-    return this.s3(req, url, send);
+    return this.handleS3Request(req, url, send);
   }
 
-  private variableAnswer(method: string, url: URL, body: string, send: (status: number, text: string) => void): void {
+  private handleVariableRequest(
+    method: string,
+    url: URL,
+    body: string,
+    send: (status: number, text: string) => void,
+  ): void {
     if (method === "GET") return this.variable ? send(200, JSON.stringify(this.variable)) : send(404, "");
     if (this.conflicts > 0) {
       this.conflicts -= 1;
@@ -113,7 +120,7 @@ export class ServicesDouble {
     return send(200, "{}");
   }
 
-  private s3(
+  private handleS3Request(
     req: IncomingMessage,
     url: URL,
     send: (status: number, text: string, headers?: Record<string, string>) => void,
@@ -135,14 +142,14 @@ export class ServicesDouble {
     const version = stored.find(({ key: of, id }) => of === key && id === url.searchParams.get("versionId"));
     if (version?.body === undefined)
       return send(404, "<Error><Code>NoSuchVersion</Code><Message>gone</Message></Error>");
-    const fails = this.failing.get(key) ?? 0;
+    const fails = this.failuresByKey.get(key) ?? 0;
     if (fails > 0) {
-      this.failing.set(key, fails - 1);
+      this.failuresByKey.set(key, fails - 1);
       return send(503, "<Error><Code>SlowDown</Code><Message>later</Message></Error>");
     }
     return send(
       200,
-      version.body.slice(0, version.body.length - (this.cut.get(key) ?? 0)),
+      version.body.slice(0, version.body.length - (this.truncatedBytes.get(key) ?? 0)),
       version.type ? { "content-type": version.type } : {},
     );
   }
@@ -156,14 +163,14 @@ export class ServicesDouble {
     const latest = (entry: StoredVersion) => entries.find(({ key }) => key === entry.key) === entry;
     const after =
       entries.findIndex(({ key, id }) => key === query.get("key-marker") && id === query.get("version-id-marker")) + 1;
-    const page = entries.slice(after, after + this.page);
-    const more = after + this.page < entries.length;
+    const page = entries.slice(after, after + this.pageSize);
+    const more = after + this.pageSize < entries.length;
     const encode = (key: string) => encodeURIComponent(key).replaceAll("%2F", "/").replaceAll("%20", "+");
     const last = page[page.length - 1];
     return `<?xml version="1.0" encoding="UTF-8"?>\n<ListVersionsResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><EncodingType>url</EncodingType><IsTruncated>${more}</IsTruncated>${more ? `<NextKeyMarker>${encode(last.key)}</NextKeyMarker><NextVersionIdMarker>${last.id}</NextVersionIdMarker>` : ""}${page
       .map((entry) => {
         const kind = entry.body === undefined ? "DeleteMarker" : "Version";
-        return `<${kind}><Key>${xml(encode(entry.key))}</Key><LastModified>${entry.at}</LastModified><ETag>&#34;0&#34;</ETag>${entry.body === undefined ? "" : `<Size>${Buffer.byteLength(entry.body)}</Size>`}<VersionId>${entry.id}</VersionId><IsLatest>${latest(entry)}</IsLatest></${kind}>`;
+        return `<${kind}><Key>${escapeXml(encode(entry.key))}</Key><LastModified>${entry.at}</LastModified><ETag>&#34;0&#34;</ETag>${entry.body === undefined ? "" : `<Size>${Buffer.byteLength(entry.body)}</Size>`}<VersionId>${entry.id}</VersionId><IsLatest>${latest(entry)}</IsLatest></${kind}>`;
       })
       .join("")}</ListVersionsResult>`;
   }

@@ -16,7 +16,7 @@ import {
   STREAM_STATUS_VARIABLE,
   type StreamStatus,
 } from "../../../contracts/backup-stream";
-import { Supervisor } from "../../../runtime/backup/supervisor";
+import { StreamSupervisor } from "../../../runtime/backup/supervisor";
 
 const START = Date.parse("2026-01-01T00:00:00Z");
 const job = (ID: string, Status = "running", ParentID = "") => ({ ID, ParentID, Status, Stop: false });
@@ -24,7 +24,7 @@ const job = (ID: string, Status = "running", ParentID = "") => ({ ID, ParentID, 
 let server: Server;
 let root: string;
 let seconds: number;
-let supervisor: Supervisor;
+let supervisor: StreamSupervisor;
 let mirrorProblem: string | undefined;
 let world: {
   down: "nomad" | "alerts" | undefined;
@@ -38,11 +38,11 @@ let world: {
 const now = () => START + seconds * 1000;
 const iso = () => new Date(now()).toISOString();
 const write = (name: string, content: string) => writeFileSync(join(root, name), `${content}\n`);
-const mark = () => write(`a/${STREAM_FILES.mark}`, JSON.stringify({ time: iso(), lsn: "0/1" }));
+const writeMark = () => write(`a/${STREAM_FILES.mark}`, JSON.stringify({ time: iso(), lsn: "0/1" }));
 
 function restart(): void {
   const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  supervisor = new Supervisor(
+  supervisor = new StreamSupervisor(
     {
       environment: "test",
       namespace: "gvfx",
@@ -63,7 +63,7 @@ function restart(): void {
 }
 
 /** Advances the simulated clock to `end` in increments of `step` seconds, and calls `tick` after each increment. */
-async function until(end: number, step: number, tick: () => Promise<void>): Promise<void> {
+async function tickUntil(end: number, step: number, tick: () => Promise<void>): Promise<void> {
   for (; seconds + step <= end; await tick()) seconds += step;
 }
 
@@ -95,11 +95,11 @@ afterEach(() => {
 
 describe("the status", () => {
   test("is published on schedule, and at once for the first mark and the base", async () => {
-    await supervisor.publish();
-    await until(2 + STREAM_REPORT_SECONDS, 1, () => {
-      mark();
+    await supervisor.publishStatus();
+    await tickUntil(2 + STREAM_REPORT_SECONDS, 1, () => {
+      writeMark();
       if (seconds === 2) write(`a/${STREAM_FILES.base}`, "run");
-      return supervisor.publish();
+      return supervisor.publishStatus();
     });
     const times = world.published.map(({ reportedAt }) => (Date.parse(reportedAt!) - START) / 1000);
     expect(times).toEqual([0, 1, 2, 2 + STREAM_REPORT_SECONDS]);
@@ -107,7 +107,7 @@ describe("the status", () => {
   });
 
   test("says why the mark does not advance", () => {
-    mark();
+    writeMark();
     seconds = 30;
     expect(supervisor.status().problem).toContain("task mirror");
     write(`a/${STREAM_FILES.objectsUntil}`, iso());
@@ -127,64 +127,64 @@ describe("a broken chain", () => {
   test("pages once per break, across failed deliveries and restarts, without Nomad", async () => {
     write("broken", `${iso()} the slot is lost`);
     world.down = "alerts";
-    await expect(supervisor.alertBreak()).rejects.toThrow("503");
+    await expect(supervisor.alertOnChainBreak()).rejects.toThrow("503");
     world.down = "nomad";
     for (let process = 0; process < 2; process += 1) {
       restart();
-      await supervisor.alertBreak();
-      await supervisor.alertBreak();
+      await supervisor.alertOnChainBreak();
+      await supervisor.alertOnChainBreak();
     }
     expect(world.alerts).toEqual(["critical"]);
     expect(supervisor.status()).toMatchObject({ brokenAt: iso(), broken: "the slot is lost" });
     seconds = 60;
     write("broken", `${iso()} the slot is lost`);
-    await supervisor.alertBreak();
+    await supervisor.alertOnChainBreak();
     expect(world.alerts).toEqual(["critical", "critical"]);
   });
 
   test("is not reported for a stream that ended as expected", async () => {
     write(`a/${STREAM_FILES.ended}`, "restored");
-    await supervisor.alertBreak();
+    await supervisor.alertOnChainBreak();
     expect(world.alerts).toEqual([]);
   });
 });
 
 describe("the lag", () => {
-  const tick = () => supervisor.alertLag();
+  const tick = () => supervisor.alertOnLag();
 
   test.each([undefined, "nomad"] as const)("pages once above maxLag, and once on recovery (down: %s)", async (down) => {
     world.down = down;
-    mark();
-    await until(120, 20, tick);
+    writeMark();
+    await tickUntil(120, 20, tick);
     expect(world.alerts).toEqual([]);
-    await until(200, 20, tick);
+    await tickUntil(200, 20, tick);
     restart();
-    await until(400, 20, tick);
+    await tickUntil(400, 20, tick);
     expect(world.alerts).toEqual(["critical"]);
-    await until(440, 20, () => (mark(), tick()));
+    await tickUntil(440, 20, () => (writeMark(), tick()));
     expect(world.alerts).toEqual(["critical", "info"]);
   });
 
   test("counts from the end of the data plane's downtime, also for a stream without a mark", async () => {
     world.jobs[2] = { ...job("gvfx-postgres", "dead"), Stop: true };
-    await until(600, 20, tick);
+    await tickUntil(600, 20, tick);
     world.jobs[2] = job("gvfx-postgres");
-    await until(720, 20, tick);
+    await tickUntil(720, 20, tick);
     expect(world.alerts).toEqual([]);
-    await until(740, 20, tick);
+    await tickUntil(740, 20, tick);
     expect(world.alerts).toEqual(["critical"]);
   });
 });
 
 describe("a base backup", () => {
-  const tick = () => (mark(), supervisor.ensureBase());
+  const tick = () => (writeMark(), supervisor.ensureBaseBackup());
 
   test("is forced once there is a mark, with backoff while runs leave no base", async () => {
-    await supervisor.ensureBase();
-    await until(480, 30, tick);
+    await supervisor.ensureBaseBackup();
+    await tickUntil(480, 30, tick);
     expect(world.forced).toEqual([30, 90, 210, 450]);
     write(`a/${STREAM_FILES.base}`, "run");
-    await until(1_200, 120, tick);
+    await tickUntil(1_200, 120, tick);
     expect(world.forced).toHaveLength(4);
     rmSync(join(root, "a", STREAM_FILES.base));
     await tick();
@@ -193,9 +193,9 @@ describe("a base backup", () => {
 
   test.each(["pending", "running"])("is not forced while a run is %s", async (status) => {
     world.jobs.push(job("gvfx-backup/periodic-1", status, "gvfx-backup"));
-    await until(60, 30, tick);
+    await tickUntil(60, 30, tick);
     world.jobs[3].Status = "dead";
-    await until(90, 30, tick);
+    await tickUntil(90, 30, tick);
     expect(world.forced).toEqual([90]);
   });
 

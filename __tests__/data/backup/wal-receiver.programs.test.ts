@@ -24,7 +24,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
   beforeAll(async () => {
     const small = ["-c", "min_wal_size=32MB", "-c", "max_wal_size=32MB"];
     server = await PostgresServer.create([...walArguments(Size.mebibytes(64)), ...small]);
-    server.roles(PASSWORDS);
+    server.createRoles(PASSWORDS);
     server.sql("CREATE TABLE orders (note text)");
     receiver = new WalReceiver(server.port);
     await receiver.start();
@@ -48,10 +48,10 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     const [stream, broken] = [receiver.current, receiver.read("broken")];
     await disturb();
     write(note);
-    await receiver.nextMark();
+    await receiver.waitForNextMark();
     expect(received(note)).toBe(true);
     expect([receiver.current, receiver.read("broken")]).toEqual([stream, broken]);
-    await receiver.until("no problem", () => receiver.read("problem") === undefined);
+    await receiver.waitUntil("no problem", () => receiver.read("problem") === undefined);
   }
 
   /**
@@ -60,14 +60,14 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
   async function expectNewStream(disturb: () => Promise<void>): Promise<{ reason?: string; pages: boolean }> {
     const [stream, broken] = [receiver.current, receiver.read("broken")];
     await disturb();
-    await receiver.until("a new stream", () => receiver.current > stream);
-    await receiver.nextMark();
+    await receiver.waitUntil("a new stream", () => receiver.current > stream);
+    await receiver.waitForNextMark();
     return { reason: receiver.read(stream, "ended"), pages: receiver.read("broken") !== broken };
   }
 
   test("begins a private stream, whose mark advances while the server is idle", async () => {
-    const first = await receiver.nextMark();
-    expect((await receiver.nextMark()).time > first.time).toBe(true);
+    const first = await receiver.waitForNextMark();
+    expect((await receiver.waitForNextMark()).time > first.time).toBe(true);
     expect(streamIdentitySchema.parse(JSON.parse(receiver.read(receiver.current, "stream.json")!))).toMatchObject({
       id: receiver.current,
       systemIdentifier: server.sql("SELECT system_identifier FROM pg_control_system()"),
@@ -82,7 +82,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     nextSegment();
     write("before-the-mark");
     const committed = server.sql("SELECT pg_current_wal_flush_lsn()");
-    const mark = await receiver.nextMark();
+    const mark = await receiver.waitForNextMark();
     expect(received("before-the-mark")).toBe(true);
     expect(server.sql(`SELECT '${mark.lsn}'::pg_lsn >= '${committed}'`)).toBe("t");
     write("objects-unknown");
@@ -109,10 +109,10 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       const mark = receiver.mark();
       receiver.hangConnections();
       write("never-sent");
-      receiver.announceObjects(new Date().toISOString());
-      await receiver.until("the timeout", () => /has not answered/.test(receiver.read("problem") ?? ""));
+      receiver.writeObjectsUntil(new Date().toISOString());
+      await receiver.waitUntil("the timeout", () => /has not answered/.test(receiver.read("problem") ?? ""));
       expect(receiver.mark()).toEqual(mark);
-      await receiver.nextMark();
+      await receiver.waitForNextMark();
       receiver.hangConnections();
       const began = Date.now();
       await server.stop();
@@ -124,8 +124,8 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
   test("pauses above the disk's reserve, says why, and resumes", () =>
     expectContinues(async () => {
       receiver.setFreeSpace(2_100);
-      await receiver.until("the pause", () => /disk is nearly full/.test(receiver.read("problem") ?? ""));
-      await receiver.until("no WAL sender", () => server.sql("SELECT count(*) FROM pg_stat_replication") === "0");
+      await receiver.waitUntil("the pause", () => /disk is nearly full/.test(receiver.read("problem") ?? ""));
+      await receiver.waitUntil("no WAL sender", () => server.sql("SELECT count(*) FROM pg_stat_replication") === "0");
       write("while-paused");
       expect(received("while-paused")).toBe(false);
       receiver.setFreeSpace(3_000);
@@ -149,7 +149,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       nextSegment();
       nextSegment();
       write("x");
-      await receiver.nextMark();
+      await receiver.waitForNextMark();
       await receiver.stop();
       rmSync(join(wal(), readdirSync(wal()).sort()[1]));
       await receiver.start();
@@ -160,7 +160,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
   test("dropped slots break the chain", async () => {
     const ended = await expectNewStream(async () => {
       await receiver.stop();
-      await receiver.until("no WAL sender", () => server.sql("SELECT count(*) FROM pg_stat_replication") === "0");
+      await receiver.waitUntil("no WAL sender", () => server.sql("SELECT count(*) FROM pg_stat_replication") === "0");
       server.sql("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots");
       await receiver.start();
     });
@@ -173,9 +173,9 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     // Wait so that the new stream gets a different id: ids are timestamps with a resolution of one second.
     await pause(1_000);
     await receiver.start();
-    await receiver.nextMark();
+    await receiver.waitForNextMark();
     expect(server.sql("SELECT slot_name FROM pg_replication_slots WHERE restart_lsn IS NOT NULL")).toBe(WAL_SLOT);
-    server.roles(PASSWORDS);
+    server.createRoles(PASSWORDS);
     expect(slots()).toEqual([`${STREAM_SLOT_PREFIX}${receiver.current}`, WAL_SLOT]);
   });
 
@@ -190,7 +190,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       cpSync(base, folder, { recursive: true });
       writeFileSync(join(folder, "recovery.signal"), "");
       writeFileSync(join(folder, "postgresql.auto.conf"), `restore_command = 'false'\nhot_standby = off\n${settings}`);
-      restored.push(await server.on(folder));
+      restored.push(await server.startOnFolder(folder));
       return restored.at(-1)!;
     };
     const switchTo = async (other: PostgresServer, note: string): Promise<string | undefined> => {

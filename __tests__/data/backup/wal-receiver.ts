@@ -81,7 +81,7 @@ export class WalReceiver {
 
   setFreeSpace(mib: number): void {
     const head = "Filesystem 1024-blocks Used Available Capacity Mounted on";
-    replace(join(this.root, "df"), `${head}\n/dev/sda1 999999999 1 ${mib * 1024} 1% /\n`);
+    replaceFile(join(this.root, "df"), `${head}\n/dev/sda1 999999999 1 ${mib * 1024} 1% /\n`);
   }
 
   read(...path: string[]): string | undefined {
@@ -99,27 +99,27 @@ export class WalReceiver {
   }
 
   /** Writes `time` to the current stream's `objects-until`, as the object mirror would. */
-  announceObjects(time: string): void {
-    if (this.current !== "none") replace(join(this.streams, this.current, STREAM_FILES.objectsUntil), `${time}\n`);
+  writeObjectsUntil(time: string): void {
+    if (this.current !== "none") replaceFile(join(this.streams, this.current, STREAM_FILES.objectsUntil), `${time}\n`);
   }
 
   /** Waits until the stream's recovery point reaches the time of this call. */
-  async nextMark(): Promise<StreamMark> {
+  async waitForNextMark(): Promise<StreamMark> {
     const time = new Date().toISOString();
-    await this.until("a mark", () => {
-      this.announceObjects(time);
+    await this.waitUntil("a mark", () => {
+      this.writeObjectsUntil(time);
       return this.mark()?.time === time;
     });
     return this.mark()!;
   }
 
-  async until(what: string, condition: () => boolean): Promise<void> {
+  async waitUntil(what: string, condition: () => boolean): Promise<void> {
     if (!(await pollUntil(async () => condition(), Boolean, { ms: 30_000, everyMs: 50 })))
       throw new Error(`timed out waiting for ${what}\n${this.log}`);
   }
 }
 
-function replace(file: string, text: string): void {
+function replaceFile(file: string, text: string): void {
   writeFileSync(`${file}.test`, text);
   renameSync(`${file}.test`, file);
 }

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import fc from "../../properties";
-import { adminKey as doublesKey, isAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
+import { generateAdminKey as doublesKey, isAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
 import {
   computeAdminKey,
-  instanceOfAdminKey,
+  parseAdminKeyInstance,
   decryptAdminKey,
   parseInstanceSecret,
 } from "../../../scripts/systems/convex/admin-key";
@@ -72,7 +72,7 @@ test.each([
   `|01${"ab".repeat(40)}`,
   `legacy|01${"ab".repeat(20)}`,
 ])("%p is not a well-formed key", (text) => {
-  expect(instanceOfAdminKey(text)).toBeUndefined();
+  expect(parseAdminKeyInstance(text)).toBeUndefined();
   expect(decryptAdminKey(text, secret)).toBeUndefined();
 });
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { validateAgainst } from "../../../scripts/data/convex/against";
-import type { Fields } from "../../../scripts/systems/convex/values";
+import { compareWithInstance } from "../../../scripts/data/convex/comparison";
+import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 import { ConvexFake } from "./convex-fake";
 import { memorySnapshot } from "./memory-snapshot";
 
@@ -13,13 +13,13 @@ const hex = (content: Buffer) => createHash("sha256").update(content).digest("he
 
 /** Creates an instance and a snapshot with the same data. The caller then damages one of them. */
 function world() {
-  const trades: Fields[] = Array.from({ length: 30 }, (_, i) => ({
+  const trades: ConvexDocument[] = Array.from({ length: 30 }, (_, i) => ({
     _id: `t${i}`,
     _creationTime: i + 0.5,
     price: 1 + i / 8,
     size: BigInt(i),
   }));
-  const runs: Fields[] = [
+  const runs: ConvexDocument[] = [
     {
       _id: "r1",
       _creationTime: 1.5,
@@ -32,7 +32,7 @@ function world() {
     },
   ];
   const rows = [fake.store("f1", MODEL, "application/octet-stream"), fake.store("f2", Buffer.from("text"), undefined)];
-  const artifacts: Fields[] = [
+  const artifacts: ConvexDocument[] = [
     {
       _id: "m1",
       _creationTime: 1.5,
@@ -57,7 +57,7 @@ function world() {
       documents.map((document) => ({ ...document })),
     );
   const check = (samples = 10) =>
-    validateAgainst(report, snapshot, fake.instance(), { criticalTables: ["trades", "agents"], samples });
+    compareWithInstance(report, snapshot, fake.instance(), { criticalTables: ["trades", "agents"], samples });
   return {
     check,
     trades: fake.tables.get("trades")!,

@@ -7,12 +7,12 @@ import { buffer } from "node:stream/consumers";
 import { Command } from "commander";
 import { convexCommands } from "../../../scripts/data/convex/command";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
-import { parseExported, type Fields } from "../../../scripts/systems/convex/values";
+import { parseExportedDocument, type ConvexDocument } from "../../../scripts/systems/convex/values";
 import { openSnapshot } from "../../../scripts/data/snapshot/open";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { silentProgress } from "../../../scripts/command/progress";
 import { unzip, withLines } from "../snapshot/zip-files";
-import { contents } from "../../../scripts/data/snapshot/contents";
+import { readMemberContents } from "../../../scripts/data/snapshot/contents";
 import { ConvexFake, INSTANCE, KEY, SECRET } from "./convex-fake";
 import { environment as production } from "../../jobs/worked-example";
 import { useConsulDouble } from "../../procedure/consul-variables";
@@ -114,15 +114,16 @@ test("numbers rewritten by a JSON tool are refused before the upload, unless the
 /** Makes the fake hold the snapshot's data as soon as it is asked to import. */
 async function imports(path: string): Promise<void> {
   const snapshot = await openSnapshot(path);
-  const tables = new Map<string, Fields[]>();
+  const tables = new Map<string, ConvexDocument[]>();
   for (const table of snapshot.tables()) {
     tables.set(table, []);
-    for await (const { line } of snapshot.documents(table)) tables.get(table)!.push(parseExported(line.toString()));
+    for await (const { line } of snapshot.documents(table))
+      tables.get(table)!.push(parseExportedDocument(line.toString()));
   }
   const files: (() => void)[] = [];
   for await (const { id, line } of snapshot.documents("_storage")) {
     const { contentType } = JSON.parse(line.toString()) as { contentType?: string };
-    const content = await buffer(contents(snapshot.archive, snapshot.fileMember(id)!));
+    const content = await buffer(readMemberContents(snapshot.archive, snapshot.fileMember(id)!));
     files.push(() => void fake.store(id, content, contentType ?? ""));
   }
   await snapshot.close();

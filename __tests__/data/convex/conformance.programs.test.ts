@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { conformity, type Conformity } from "../../../scripts/data/convex/conformance";
+import { runConformanceChecks, type ConformanceResult } from "../../../scripts/data/convex/conformance";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { problem } from "../../command/problem";
 import { DoubleProcess, HAS_BUN } from "./double-process";
@@ -18,9 +18,9 @@ jest.setTimeout(300_000);
     rmSync(folder, { recursive: true, force: true });
   });
   const run = async (access = double.access("nomad")) => {
-    const all: Conformity[] = [];
+    const all: ConformanceResult[] = [];
     const options = { folder, functions: "lab/convex-app", secret: double.secret, variables: process.env };
-    for await (const one of conformity(access, options)) all.push(one);
+    for await (const one of runConformanceChecks(access, options)) all.push(one);
     return all;
   };
 

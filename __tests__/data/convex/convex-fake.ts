@@ -6,7 +6,7 @@ import { convexToJson, jsonToConvex, type Value } from "convex/values";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
 import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
-import type { Fields } from "../../../scripts/systems/convex/values";
+import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 import { Duration } from "../../../contracts/units";
 
 export const INSTANCE = "fake";
@@ -16,14 +16,14 @@ export const KEY = computeAdminKey(INSTANCE, SECRET);
 export interface FakeImport {
   readonly _id: string;
   readonly content: Buffer;
-  state: Fields;
+  state: ConvexDocument;
 }
 
 export class ConvexFake {
-  readonly tables = new Map<string, Fields[]>();
+  readonly tables = new Map<string, ConvexDocument[]>();
   readonly files = new Map<
     string,
-    { readonly internalId: string; readonly row: Fields; content: Buffer | undefined }
+    { readonly internalId: string; readonly row: ConvexDocument; content: Buffer | undefined }
   >();
   readonly imports: FakeImport[] = [];
   /** Requests received, as `METHOD path`. A function call also includes the function's path. */
@@ -41,7 +41,7 @@ export class ConvexFake {
   /** Selects requests whose connection is closed before any work is done. */
   cutBefore: (line: string) => boolean = () => false;
   /** Returns the state of a confirmed import at the next poll. If undefined, the import stays in progress. */
-  outcome: ((content: Buffer) => Fields) | undefined = (content) => ({
+  outcome: ((content: Buffer) => ConvexDocument) | undefined = (content) => ({
     state: "completed",
     num_rows_written: BigInt(content.length),
   });
@@ -86,7 +86,7 @@ export class ConvexFake {
     this.uploads.clear();
   }
 
-  store(id: string, content: Buffer, contentType: string | undefined = "text/plain"): Fields {
+  store(id: string, content: Buffer, contentType: string | undefined = "text/plain"): ConvexDocument {
     const row = {
       _id: id,
       _creationTime: 1.5,
@@ -115,7 +115,9 @@ export class ConvexFake {
       : url.pathname.startsWith("/api/import") || url.pathname === "/api/perform_import";
     if (admin && request.headers.authorization !== `Convex ${KEY}`)
       return this.send(response, 403, { code: "BadAdminKey", message: `not a key: ${request.headers.authorization}` });
-    const [status, answer] = call ? this.call(call.path, jsonToConvex(call.args[0]) as Fields) : this.http(url, body);
+    const [status, answer] = call
+      ? this.call(call.path, jsonToConvex(call.args[0]) as ConvexDocument)
+      : this.http(url, body);
     if (this.cutAfter(line)) return void request.socket.destroy();
     this.send(response, status, answer);
   }
@@ -125,7 +127,7 @@ export class ConvexFake {
     response.end(Buffer.isBuffer(answer) ? answer : JSON.stringify(answer));
   }
 
-  private call(path: string, args: Fields): [number, unknown] {
+  private call(path: string, args: ConvexDocument): [number, unknown] {
     const ok = (value: unknown): [number, unknown] => [
       200,
       { status: "success", value: convexToJson(value as Value), logLines: [] },
@@ -174,7 +176,10 @@ export class ConvexFake {
     }
   }
 
-  private page({ table, order, paginationOpts }: Fields, ok: (value: unknown) => [number, unknown]): [number, unknown] {
+  private page(
+    { table, order, paginationOpts }: ConvexDocument,
+    ok: (value: unknown) => [number, unknown],
+  ): [number, unknown] {
     const { cursor, numItems } = paginationOpts as unknown as { cursor: string | null; numItems: number };
     const rows =
       table === "_storage"
@@ -187,7 +192,7 @@ export class ConvexFake {
     return JSON.stringify(answer).length > this.pageLimit ? [200, Buffer.alloc(17 * 2 ** 20, " ")] : answer;
   }
 
-  private look(id: string): Fields | null {
+  private look(id: string): ConvexDocument | null {
     const found = this.imports.find(({ _id }) => _id === id);
     if (!found) return null;
     if (found.state.state === "uploaded")

@@ -1,15 +1,18 @@
 /** Builds an in-memory snapshot that holds a backend's rows in export format. */
-import { toText } from "../../../lab/doubles/convex/values/text";
+import { toCanonicalText } from "../../../lab/doubles/convex/values/text";
 import type { Snapshot, SnapshotReport } from "../../../scripts/data/snapshot/types";
-import type { Fields } from "../../../scripts/systems/convex/values";
+import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 
 export function memorySnapshot(
-  tables: Readonly<Record<string, readonly Fields[]>>,
-  files: readonly Fields[],
+  tables: Readonly<Record<string, readonly ConvexDocument[]>>,
+  files: readonly ConvexDocument[],
 ): { snapshot: Snapshot; report: SnapshotReport } {
-  const of = (table: string): readonly Fields[] => (table === "_storage" ? files : (tables[table] ?? []));
+  const of = (table: string): readonly ConvexDocument[] => (table === "_storage" ? files : (tables[table] ?? []));
   const lines = (table: string) =>
-    of(table).map((row) => ({ id: String(row._id), line: Buffer.from(toText(row as Parameters<typeof toText>[0])) }));
+    of(table).map((row) => ({
+      id: String(row._id),
+      line: Buffer.from(toCanonicalText(row as Parameters<typeof toCanonicalText>[0])),
+    }));
   const snapshot: Snapshot = {
     path: "s.zip",
     bytes: 1,

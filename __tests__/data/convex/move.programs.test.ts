@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { Duration } from "../../../contracts/units";
-import { diffAgainst, validateAgainst } from "../../../scripts/data/convex/against";
+import { diffWithInstance, compareWithInstance } from "../../../scripts/data/convex/comparison";
 import { convexCommands } from "../../../scripts/data/convex/command";
 import { convexCli } from "../../../scripts/systems/convex/cli";
 import { exportSnapshot } from "../../../scripts/data/convex/export";
-import { importByCli, importSnapshot } from "../../../scripts/systems/convex/import";
+import { importSnapshotWithCli, importSnapshot } from "../../../scripts/systems/convex/import";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { closeRunningRuns } from "../../../scripts/data/convex/runs";
 import { writeDataset } from "../../../scripts/data/dataset/write";
@@ -52,7 +52,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     expect(written).toBe(set.tables.reduce((sum, { documents }) => sum + documents, 0));
 
     await exportSnapshot(at(legacy, "legacy"), cliOf(legacy, "legacy"), file("there.zip"));
-    await importByCli(at(nomad, "nomad"), cliOf(nomad, "nomad"), file("there.zip"), {});
+    await importSnapshotWithCli(at(nomad, "nomad"), cliOf(nomad, "nomad"), file("there.zip"), {});
     await exportSnapshot(at(nomad, "nomad"), cliOf(nomad, "nomad"), file("back.zip"));
 
     const diffs = await diffSnapshots(file("set.zip"), file("back.zip"));
@@ -93,11 +93,11 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
   test("a comparison with the running backend finds no difference, and after one write finds that row", async () => {
     const report = await validateSnapshot(file("there.zip"));
     const snapshot = await openSnapshot(file("there.zip"));
-    const check = () => validateAgainst(report, snapshot, at(nomad, "nomad"), { samples: 5 });
+    const check = () => compareWithInstance(report, snapshot, at(nomad, "nomad"), { samples: 5 });
     expect((await check()).problems).toEqual([]);
-    expect(whole(await diffAgainst(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder }))).toBe(
-      true,
-    );
+    expect(
+      whole(await diffWithInstance(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })),
+    ).toBe(true);
 
     await at(nomad, "nomad").call("mutation", "data:write", {
       table: "set_ticks",
@@ -106,7 +106,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     });
     expect((await check()).problems.map(({ place }) => place)).toEqual(expect.arrayContaining(["set_ticks"]));
     expect(
-      (await diffAgainst(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })).filter(
+      (await diffWithInstance(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })).filter(
         ({ added, removed, changed }) => added + removed + changed > 0,
       ),
     ).toMatchObject([{ table: "set_ticks", added: 1, removed: 0, changed: 0 }]);
@@ -127,7 +127,10 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     await importSnapshot(at(nomad, "nomad"), report, { recordFolder: file("imports") });
     expect(await closeRunningRuns(at(nomad, "nomad"))).toEqual({ closed: 1, withoutId: [] });
     const snapshot = await openSnapshot(file("running.zip"));
-    expect(await validateAgainst(report, snapshot, at(nomad, "nomad"))).toMatchObject({ closedRuns: 1, problems: [] });
+    expect(await compareWithInstance(report, snapshot, at(nomad, "nomad"))).toMatchObject({
+      closedRuns: 1,
+      problems: [],
+    });
     await snapshot.close();
     // With no run in progress, the app may start a new one.
     expect(
@@ -167,8 +170,8 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
       retryTimeout: Duration.seconds(20),
     });
     expect(resumedParts).toBeGreaterThanOrEqual(2);
-    expect(whole(await diffAgainst(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder }))).toBe(
-      true,
-    );
+    expect(
+      whole(await diffWithInstance(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })),
+    ).toBe(true);
   });
 });

@@ -1,8 +1,8 @@
 import { isArrayBuffer } from "node:util/types";
 import fc from "../../properties";
-import { toText } from "../../../lab/doubles/convex/values/text";
+import { toCanonicalText } from "../../../lab/doubles/convex/values/text";
 import { convexToJson, jsonToConvex } from "convex/values";
-import { differingFields, parseExported, sameValue } from "../../../scripts/systems/convex/values";
+import { differingFields, parseExportedDocument, isSameConvexValue } from "../../../scripts/systems/convex/values";
 
 const { value } = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(
@@ -26,18 +26,20 @@ const forDouble = (given: unknown): unknown => {
     ? Object.fromEntries(Object.entries(given).map(([name, field]) => [name, forDouble(field)]))
     : given;
 };
-type Value = Parameters<typeof sameValue>[0];
+type Value = Parameters<typeof isSameConvexValue>[0];
 
 test("an export line and an API response parse to the same value, for every type", () => {
   fc.assert(
     fc.property(fc.dictionary(fc.stringMatching(/^[a-z][a-z0-9_]{0,6}$/), value), (fields) => {
-      const exported = parseExported(toText(forDouble(fields) as Parameters<typeof toText>[0]));
+      const exported = parseExportedDocument(
+        toCanonicalText(forDouble(fields) as Parameters<typeof toCanonicalText>[0]),
+      );
       const answered = jsonToConvex(
         JSON.parse(JSON.stringify(convexToJson(fields as Parameters<typeof convexToJson>[0]))) as Parameters<
           typeof jsonToConvex
         >[0],
       );
-      expect(sameValue(exported, answered)).toBe(true);
+      expect(isSameConvexValue(exported, answered)).toBe(true);
     }),
   );
 });
@@ -53,21 +55,21 @@ test.each<[string, Value, Value]>([
   ["lists in another order", [1n, 2n], [2n, 1n]],
   ["an int64 beyond 2^53 and its neighbour", 9007199254740993n, 9007199254740992n],
 ])("%s are not the same", (_what, left, right) => {
-  expect(sameValue(left, right)).toBe(false);
+  expect(isSameConvexValue(left, right)).toBe(false);
 });
 
 test("NaN equals NaN, and a nested difference names its field", () => {
-  expect(sameValue([NaN], [NaN])).toBe(true);
+  expect(isSameConvexValue([NaN], [NaN])).toBe(true);
   expect(
     differingFields(
-      parseExported('{"_id":"k","a":{"b":[1]},"c":2.0}'),
-      parseExported('{"_id":"k","a":{"b":[1.0]},"c":2.0,"d":null}'),
+      parseExportedDocument('{"_id":"k","a":{"b":[1]},"c":2.0}'),
+      parseExportedDocument('{"_id":"k","a":{"b":[1.0]},"c":2.0,"d":null}'),
     ),
   ).toEqual(["a", "d"]);
 });
 
 test("numbers inside strings stay text; an integer too large for int64 is a float, as in an import", () => {
-  expect(parseExported('{"a":"1.0 \\" 2","b":-0,"c":9223372036854775808,"d":-9223372036854775808}')).toEqual({
+  expect(parseExportedDocument('{"a":"1.0 \\" 2","b":-0,"c":9223372036854775808,"d":-9223372036854775808}')).toEqual({
     a: '1.0 " 2',
     b: -0,
     c: 9223372036854775808,
@@ -76,5 +78,5 @@ test("numbers inside strings stay text; an integer too large for int64 is a floa
 });
 
 test.each(["[1]", "1", "", '{"a":', "null"])("%p is not a document", (line) => {
-  expect(() => parseExported(line)).toThrow(SyntaxError);
+  expect(() => parseExportedDocument(line)).toThrow(SyntaxError);
 });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import fc from "../../properties";
-import { floatText, valueText } from "../../../scripts/data/dataset/notation";
+import { serializeFloat, serializeValue } from "../../../scripts/data/dataset/notation";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { smallDataset, temporary, unzip, linesIn } from "../snapshot/zip-files";
 
@@ -68,25 +68,27 @@ test("without files, the data set looks like an export without file storage", as
 test("a float's text round-trips, has a dot or an exponent, and matches ryu's format", () => {
   fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
-      const text = floatText(value);
+      const text = serializeFloat(value);
       expect(Object.is(Number(text), value)).toBe(true);
       expect(text).toMatch(/^-?\d+\.\d+(e-?\d+)?$|^-?\de-?\d+$/);
     }),
   );
-  expect([0, -0, 1, 1e15, 1e16, 123456789012345680, 0.0001, 0.00001, 0.000001234, 1.5e300].map(floatText)).toEqual([
-    "0.0",
-    "-0.0",
-    "1.0",
-    "1000000000000000.0",
-    "1e16",
-    "1.2345678901234568e17",
-    "0.0001",
-    "0.00001",
-    "1.234e-6",
-    "1.5e300",
-  ]);
+  expect([0, -0, 1, 1e15, 1e16, 123456789012345680, 0.0001, 0.00001, 0.000001234, 1.5e300].map(serializeFloat)).toEqual(
+    [
+      "0.0",
+      "-0.0",
+      "1.0",
+      "1000000000000000.0",
+      "1e16",
+      "1.2345678901234568e17",
+      "0.0001",
+      "0.00001",
+      "1.234e-6",
+      "1.5e300",
+    ],
+  );
 });
 
 test("fields are written in the order in which Convex keeps them", () => {
-  expect(valueText({ b: 1n, a: 1, Z: [true, null], _x: "é" })).toBe('{"Z":[true,null],"_x":"é","a":1.0,"b":1}');
+  expect(serializeValue({ b: 1n, a: 1, Z: [true, null], _x: "é" })).toBe('{"Z":[true,null],"_x":"é","a":1.0,"b":1}');
 });

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, syml
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pollUntil } from "../../../scripts/command/poll";
-import { dumpScript, restoreScript } from "../../../scripts/data/restore/fetch";
+import { dumpSnapshotScript, restoreSnapshotScript } from "../../../scripts/data/restore/fetch";
 import type { Repository } from "../../../scripts/data/restore/repository";
 import { SECRETS_PREFIX } from "../../../scripts/data/restore/shell";
 import { describeUnless } from "../../systems/terraform/terraform";
@@ -66,21 +66,21 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   const unpack = (archive: Buffer): string => execFileSync("tar", ["-xOf", "-"], { input: archive, encoding: "utf8" });
 
   test("a restore on the same node waits for the lock", () => {
-    const result = runScript(restoreScript(repository(), latest, at("restored")), lockBriefly());
+    const result = runScript(restoreSnapshotScript(repository(), latest, at("restored")), lockBriefly());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(readFileSync(at("restored/file"), "utf8")).toBe(CONTENT);
     expect(readFileSync(at("reads"), "utf8")).not.toContain("--no-lock");
   });
 
   test("a restore on another node waits for the lock, and the archive holds nothing else", () => {
-    const result = runScript(dumpScript(repository(), latest), lockBriefly());
+    const result = runScript(dumpSnapshotScript(repository(), latest), lockBriefly());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(unpack(result.stdout)).toBe(CONTENT);
     expect(readFileSync(at("reads"), "utf8")).not.toContain("--no-lock");
   });
 
   test("a lock that is never released is ignored, and stays in place", () => {
-    const result = runScript(dumpScript(repository(), latest), lock());
+    const result = runScript(dumpSnapshotScript(repository(), latest), lock());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(unpack(result.stdout)).toBe(CONTENT);
     expect(readdirSync(locks())).toEqual(readdirSync(at("exclusive")));
@@ -90,7 +90,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
     test("it is read without a lock from the start", () => {
       const volume = at("gvfx-backup");
       const readOnly = ["unshare", "--mount", "sh", "-ec", 'mount -o bind,ro "$0" "$0"; exec "$@"', volume];
-      const result = runScript(dumpScript(repository(), latest), ":", readOnly);
+      const result = runScript(dumpSnapshotScript(repository(), latest), ":", readOnly);
       expect(result).toMatchObject({ status: 0, stderr: "" });
       expect(unpack(result.stdout)).toBe(CONTENT);
       expect(readFileSync(at("reads"), "utf8")).toMatch(/^.* --no-lock dump .*\n$/);
@@ -98,15 +98,15 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   });
 
   test.each([
-    ["on the same node", () => restoreScript(repository(), { id: "0123abcd" }, at("missing"))],
-    ["on another node", () => dumpScript(repository(), { id: "0123abcd" })],
+    ["on the same node", () => restoreSnapshotScript(repository(), { id: "0123abcd" }, at("missing"))],
+    ["on another node", () => dumpSnapshotScript(repository(), { id: "0123abcd" })],
   ])("any other error fails a restore %s, without a second attempt", (_where, script) => {
     expect(runScript(script())).toMatchObject({ status: 1, stderr: expect.stringContaining("0123abcd") });
     expect(readFileSync(at("reads"), "utf8").trim().split("\n")).toHaveLength(1);
   });
 
   test("a wrong key is reported", () => {
-    const result = runScript(dumpScript(repository("another key"), latest));
+    const result = runScript(dumpSnapshotScript(repository("another key"), latest));
     expect(result).toMatchObject({ status: 1, stderr: expect.stringContaining("BACKUP_KEY") });
   });
 });

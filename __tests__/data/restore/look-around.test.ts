@@ -1,7 +1,7 @@
 /** Tests the facts that are gathered before a restore is planned, just after a node was lost. */
 import { Duration } from "../../../contracts/units";
 import { variantOfLab } from "../../environments/variant";
-import type { DataJobs } from "../../../scripts/data/restore/jobs";
+import type { DataJobControl } from "../../../scripts/data/restore/jobs";
 import { inspectJobs } from "../../../scripts/data/restore/inspection";
 import { planRestore } from "../../../scripts/data/restore/plan";
 import type { JobFacts } from "../../../scripts/data/restore/types";
@@ -16,7 +16,7 @@ function nomad(...failures: readonly string[]) {
   const unasked = async (): Promise<never> => {
     throw new Error("a look neither starts nor stops anything");
   };
-  const jobs: DataJobs = {
+  const jobs: DataJobControl = {
     async facts() {
       const failure = failures[counted.asked++];
       if (failure !== undefined) throw new Error(failure);

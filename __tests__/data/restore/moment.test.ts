@@ -1,4 +1,4 @@
-import { parseMoment, parseRecoveryTime, splitDestination } from "../../../scripts/data/restore/moment";
+import { parseTimeOrAge, parseRecoveryTime, splitDestination } from "../../../scripts/data/restore/time-options";
 import { problem } from "../../command/problem";
 
 const NOW = new Date("2026-11-26T12:00:00Z");
@@ -58,11 +58,11 @@ describe("--to", () => {
 });
 
 test("--at also takes an age, local time and a date", () => {
-  expect(parseMoment("2026-11-26 03:00:00+01:00", NOW)).toEqual(new Date("2026-11-26T02:00:00Z"));
-  expect(parseMoment("1d2h30m ago", NOW)).toEqual(new Date("2026-11-25T09:30:00Z"));
-  expect(parseMoment("2026-11-20 03:00", NOW)).toEqual(new Date(2026, 10, 20, 3));
-  expect(parseMoment("2026-11-20", NOW)).toEqual(new Date("2026-11-20T00:00:00Z"));
+  expect(parseTimeOrAge("2026-11-26 03:00:00+01:00", NOW)).toEqual(new Date("2026-11-26T02:00:00Z"));
+  expect(parseTimeOrAge("1d2h30m ago", NOW)).toEqual(new Date("2026-11-25T09:30:00Z"));
+  expect(parseTimeOrAge("2026-11-20 03:00", NOW)).toEqual(new Date(2026, 10, 20, 3));
+  expect(parseTimeOrAge("2026-11-20", NOW)).toEqual(new Date("2026-11-20T00:00:00Z"));
   for (const text of ["", "yesterday", "5", "ago", "999999999999d", "2026-11-26 03:00 EST", ...IMPOSSIBLE])
-    expect(() => parseMoment(text, NOW)).toThrow(problem("no-time", { text }));
-  expect(() => parseMoment("2027-01-01T00:00Z", NOW)).toThrow(problem("future-time"));
+    expect(() => parseTimeOrAge(text, NOW)).toThrow(problem("no-time", { text }));
+  expect(() => parseTimeOrAge("2027-01-01T00:00Z", NOW)).toThrow(problem("future-time"));
 });

@@ -46,10 +46,10 @@ export class OperationsDouble implements RestoreOperations {
     this.do("check-files", { manifest: manifest(), inventory: INVENTORY, problems: [] as string[] });
   checkStream = () =>
     this.do("check-stream", { lsn: undefined, lastCommit: undefined, inventory: INVENTORY, mirrored: 0 });
-  proveDatabase = () => this.changes.proveDatabase?.() ?? this.do("prove-database", FINGERPRINT);
+  verifyDatabase = () => this.changes.verifyDatabase?.() ?? this.do("prove-database", FINGERPRINT);
   loadObjects = (proof: Parameters<RestoreOperations["loadObjects"]>[0]) =>
     this.changes.loadObjects?.(proof) ?? this.do("load-objects", [] as string[]);
-  markProven = () => this.do("mark-proven", undefined);
+  markVerified = () => this.do("mark-proven", undefined);
   stopBackups = () => this.do("stop-backups", [] as string[]);
   stopJobs = async () => (await this.do("stop-jobs", undefined), void (this.running = false));
   volumeUsers = () => this.changes.volumeUsers?.() ?? this.do("prove-idle", [] as string[]);

@@ -2,20 +2,20 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
-import { proveDatabaseScript } from "../../../scripts/data/restore/database";
+import { verifyDatabaseScript } from "../../../scripts/data/restore/database";
 import { loadObjectsScript } from "../../../scripts/data/restore/objects";
 import {
   cleanUpScript,
-  ofOwner,
-  ofRun,
-  ownScript,
+  withLockCheck,
+  withRunId,
+  acquireLockScript,
   parseOwner,
-  releaseScript,
+  releaseLockScript,
 } from "../../../scripts/data/restore/owner";
-import { dumpScript, restoreScript } from "../../../scripts/data/restore/fetch";
-import { listScript, manifestsScript } from "../../../scripts/data/restore/points-listing";
+import { dumpSnapshotScript, restoreSnapshotScript } from "../../../scripts/data/restore/fetch";
+import { listBackupsScript, manifestsScript } from "../../../scripts/data/restore/points-listing";
 import type { Repository } from "../../../scripts/data/restore/repository";
-import { RUN_LABEL, script } from "../../../scripts/data/restore/shell";
+import { RUN_LABEL_OPTION, buildNodeScript } from "../../../scripts/data/restore/shell";
 import { POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";
 
@@ -142,7 +142,9 @@ describe("scripts", () => {
   ])("%s, one gets the mutex and the others learn who holds it", async (_name, dead) => {
     if (dead !== undefined) turnOf(dead);
     const runs = Array.from({ length: 12 }, () => run(dead));
-    const answers = await Promise.all(runs.map((each) => nodes.sh(ownScript(each, "here 2026-11-26T12:00:00.000Z"))));
+    const answers = await Promise.all(
+      runs.map((each) => nodes.sh(acquireLockScript(each, "here 2026-11-26T12:00:00.000Z"))),
+    );
     const winners = runs.filter((_, index) => answers[index].lines.includes("mine"));
     expect(answers.map(({ status }) => status)).toEqual(runs.map(() => 0));
     expect([winners.length, turn()]).toEqual([1, [winners[0]?.id]]);
@@ -152,20 +154,23 @@ describe("scripts", () => {
 
   test("a run that was taken over does not release the other's mutex, and a folder that cannot be created is reported", async () => {
     const [first, second] = [run(), run()];
-    await nodes.sh(ownScript(first, "here now"));
-    await nodes.sh(ownScript({ ...second, takenOver: first.id }, "there later"));
-    expect((await nodes.sh(releaseScript(first))).status).toBe(0);
+    await nodes.sh(acquireLockScript(first, "here now"));
+    await nodes.sh(acquireLockScript({ ...second, takenOver: first.id }, "there later"));
+    expect((await nodes.sh(releaseLockScript(first))).status).toBe(0);
     expect([turn(), readFileSync(nodes.at(OWNER, second.id), "utf8")]).toEqual([[second.id], "there later\n"]);
-    expect(await nodes.sh(ofOwner(first, script("echo done")))).toMatchObject({
+    expect(await nodes.sh(withLockCheck(first, buildNodeScript("echo done")))).toMatchObject({
       status: 1,
       lines: [],
       complaint: expect.stringContaining(first.id),
     });
-    expect(await nodes.sh(ofOwner(second, script("echo done")))).toMatchObject({ status: 0, lines: ["done"] });
-    expect((await nodes.sh(releaseScript(second))).status).toBe(0);
+    expect(await nodes.sh(withLockCheck(second, buildNodeScript("echo done")))).toMatchObject({
+      status: 0,
+      lines: ["done"],
+    });
+    expect((await nodes.sh(releaseLockScript(second))).status).toBe(0);
     expect(existsSync(nodes.at(OWNER))).toBe(false);
     expect(
-      await nodes.sh(ownScript({ ...first, owner: nodes.at("gvfx-postgres/old", OWNER) }, "here now")),
+      await nodes.sh(acquireLockScript({ ...first, owner: nodes.at("gvfx-postgres/old", OWNER) }, "here now")),
     ).toMatchObject({ status: 1, complaint: expect.stringContaining(OWNER) });
   });
 
@@ -190,16 +195,16 @@ describe("scripts", () => {
 
   test("every container and every folder of secrets carries its run's id", async () => {
     const id = newId();
-    expect((await nodes.sh(ofRun({ id }, script('echo "$secrets"', { key: "k" })))).lines).toEqual([
+    expect((await nodes.sh(withRunId({ id }, buildNodeScript('echo "$secrets"', { key: "k" })))).lines).toEqual([
       expect.stringMatching(new RegExp(`^/dev/shm/gvfx-restore\\.${id}\\.`)),
     ]);
     const repository: Repository = { image: "restic", key: "k", place: { kind: "local", volumesRoot: "/srv/gvfx" } };
     const scripts = [
-      listScript(repository, "/srv/gvfx"),
+      listBackupsScript(repository, "/srv/gvfx"),
       manifestsScript(repository, "/srv/gvfx", [POINT.id]),
-      dumpScript(repository, POINT),
-      restoreScript(repository, POINT, "/srv/gvfx/x"),
-      proveDatabaseScript("postgres", "/v", "d"),
+      dumpSnapshotScript(repository, POINT),
+      restoreSnapshotScript(repository, POINT, "/srv/gvfx/x"),
+      verifyDatabaseScript("postgres", "/v", "d"),
       loadObjectsScript({
         serverImage: "minio",
         clientImage: "mc",
@@ -213,6 +218,6 @@ describe("scripts", () => {
     ];
     const starts = scripts.map((text) => text.split("\n").filter((line) => line.includes("docker run ")));
     expect(starts.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 2]);
-    expect(starts.flat().filter((line) => !line.includes(RUN_LABEL))).toEqual([]);
+    expect(starts.flat().filter((line) => !line.includes(RUN_LABEL_OPTION))).toEqual([]);
   });
 });

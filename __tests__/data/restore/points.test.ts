@@ -1,5 +1,5 @@
 import { choosePoint, type PointSelector } from "../../../scripts/data/restore/points";
-import { recoverableRanges, type Catalog } from "../../../scripts/data/restore/ranges";
+import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/ranges";
 import type { RestorePoint } from "../../../scripts/data/restore/types";
 import { problem } from "../../command/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
@@ -18,7 +18,7 @@ const CATALOG = listing(
   ],
   live("s2", "c", 275),
 );
-const choose = (selector: PointSelector, catalog: Catalog = CATALOG): RestorePoint =>
+const choose = (selector: PointSelector, catalog: BackupCatalog = CATALOG): RestorePoint =>
   choosePoint(catalog, selector, "gvfx data backups", "gvfx");
 
 /** Formats a restore point as, for example, "c+live@275": the base backup, the source of WAL, and the minute. */
@@ -63,7 +63,7 @@ test.each<[PointSelector, string]>([
   expect(describePoint(choose(selector))).toBe(expected);
 });
 
-test.each<[string, Catalog, string]>([
+test.each<[string, BackupCatalog, string]>([
   [
     "a mark from while its base backup was being stored",
     listing([base("a", "s1", 0)], live("s1", "a", 0.5)),

@@ -1,9 +1,9 @@
 import fc from "../../properties";
 import { silentProgress } from "../../../scripts/command/progress";
-import { runRestore, type Execution } from "../../../scripts/data/restore/procedure";
+import { runRestore, type RestoreResult } from "../../../scripts/data/restore/procedure";
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
-import { ELSEWHERE } from "../../../scripts/data/restore/plan";
-import { isLate, restoreReport } from "../../../scripts/data/restore/report";
+import { LEGACY_WRITERS_WARNING } from "../../../scripts/data/restore/plan";
+import { isRecoveryPointTooOld, restoreReport } from "../../../scripts/data/restore/report";
 import { formatReport } from "../../../scripts/data/restore/text";
 import type { RestoreMode } from "../../../scripts/data/restore/types";
 import { Duration } from "../../../contracts/units";
@@ -17,7 +17,7 @@ const env = {
   dataPlane: { ...production.dataPlane, backup: { ...production.dataPlane.backup, interval: Duration.minutes(15) } },
 };
 
-const run = (world: OperationsDouble, mode: RestoreMode, signal?: AbortSignal, begun = false): Promise<Execution> =>
+const run = (world: OperationsDouble, mode: RestoreMode, signal?: AbortSignal, begun = false): Promise<RestoreResult> =>
   runRestore({ ...plan(mode), begun }, world, {
     progress: silentProgress,
     signal,
@@ -34,7 +34,7 @@ test("in place: the data is verified, then swapped between stop and start, and t
     problems: [],
     next: [
       expect.stringMatching(/gvfx-api.*gvfx-worker/),
-      ELSEWHERE,
+      LEGACY_WRITERS_WARNING,
       expect.stringMatching(/data restore --start$/),
       expect.stringMatching(/docs\/runbooks\/resume-trading.md/),
     ],
@@ -61,8 +61,8 @@ test("in place: the data is verified, then swapped between stop and start, and t
 test("a rehearsal is late when the backup is older than its interval allows", async () => {
   const execution = await run(new OperationsDouble(), "rehearse");
   const at = (time: string) => restoreReport(env, plan("rehearse"), execution, new Date(time), new Date(time));
-  expect(isLate(at("2026-11-26T03:16:30Z"))).toBe(false);
-  expect(isLate(at("2026-11-26T03:17:00Z"))).toBe(true);
+  expect(isRecoveryPointTooOld(at("2026-11-26T03:16:30Z"))).toBe(false);
+  expect(isRecoveryPointTooOld(at("2026-11-26T03:17:00Z"))).toBe(true);
   expect(formatReport(at("2026-11-26T03:17:00Z"), [])).toMatch(/16 min 30 s/);
 });
 
@@ -88,18 +88,18 @@ const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[
   ],
   [
     "another cluster",
-    { proveDatabase: async () => ({ ...FINGERPRINT, systemIdentifier: "1" }) },
+    { verifyDatabase: async () => ({ ...FINGERPRINT, systemIdentifier: "1" }) },
     /\b1,.*7712350902180618115/,
   ],
-  ["another major version", { proveDatabase: async () => ({ ...FINGERPRINT, version: "16.1" }) }, /16\.1.*17\.6/],
+  ["another major version", { verifyDatabase: async () => ({ ...FINGERPRINT, version: "16.1" }) }, /16\.1.*17\.6/],
   [
     "no database of Convex",
-    { proveDatabase: async () => ({ ...FINGERPRINT, databases: ["postgres"] }) },
+    { verifyDatabase: async () => ({ ...FINGERPRINT, databases: ["postgres"] }) },
     /tv_goldviewfx.*\(.*postgres\)/,
   ],
   [
     "a database that is not Convex's",
-    { proveDatabase: async () => ({ ...FINGERPRINT, layout: "unknown" as const }) },
+    { verifyDatabase: async () => ({ ...FINGERPRINT, layout: "unknown" as const }) },
     /tv_goldviewfx/,
   ],
   [
@@ -109,12 +109,12 @@ const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[
   ],
   [
     "a row whose file is not there",
-    { proveDatabase: async () => ({ ...FINGERPRINT, references: [{ ...FINGERPRINT.references[0], key: "u-2" }] }) },
+    { verifyDatabase: async () => ({ ...FINGERPRINT, references: [{ ...FINGERPRINT.references[0], key: "u-2" }] }) },
     /k1.*_storage.*convex-files\/u-2/,
   ],
   [
     "a row whose file is another one",
-    { proveDatabase: async () => ({ ...FINGERPRINT, references: [{ ...FINGERPRINT.references[0], size: 6 }] }) },
+    { verifyDatabase: async () => ({ ...FINGERPRINT, references: [{ ...FINGERPRINT.references[0], size: 6 }] }) },
     /k1.*_storage.*\b6\b.*convex-files\/u-1.*\b5\b/,
   ],
 ];
@@ -181,7 +181,7 @@ test("a rehearsal whose cleanup failed prints a command for its node that preser
 
 test("an interrupt before the swap ends the restore; an interrupt after the jobs stop does not leave the data plane down", async () => {
   const stop = new AbortController();
-  const early = new OperationsDouble({ proveDatabase: async () => (stop.abort(), FINGERPRINT) });
+  const early = new OperationsDouble({ verifyDatabase: async () => (stop.abort(), FINGERPRINT) });
   expect(await run(early, "in-place", stop.signal)).toMatchObject({ outcome: "interrupted" });
   expect(early).toMatchObject({ data: "old", running: true });
   const late = new AbortController();

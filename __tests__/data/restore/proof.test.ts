@@ -6,12 +6,16 @@ import {
   parseHashes,
   parseInventory,
   postgresProblems,
-  type FoundFiles,
+  type HashedFolder,
 } from "../../../scripts/data/restore/files";
-import { danglingReferences, parseFingerprint, type ObjectReference } from "../../../scripts/data/restore/fingerprint";
+import {
+  findDanglingReferences,
+  parseFingerprint,
+  type ObjectReference,
+} from "../../../scripts/data/restore/fingerprint";
 import { parseManifests } from "../../../scripts/data/restore/points-listing";
 import { parseNodeFacts } from "../../../scripts/data/restore/node-facts";
-import { envFile, script } from "../../../scripts/data/restore/shell";
+import { envFile, buildNodeScript } from "../../../scripts/data/restore/shell";
 import { problem } from "../../command/problem";
 import { manifest } from "./facts";
 
@@ -31,7 +35,7 @@ function backupManifest(files = FILES, algorithm = "SHA256"): string {
   return `${text}"Manifest-Checksum": "${sha256(text)}"}\n`;
 }
 
-const found = (files = FILES): FoundFiles => ({
+const found = (files = FILES): HashedFolder => ({
   files: files.map(({ path, content }) => ({ path, size: content.length, hash: sha256(content) })),
   others: [],
 });
@@ -106,7 +110,7 @@ describe("objects", () => {
     },
     "convex-search": { objects: 0, bytes: 0, deletedSinceStart: 0, digest: sha256("") },
   };
-  const there = (contents: readonly (readonly [string, string])[]): FoundFiles => ({
+  const there = (contents: readonly (readonly [string, string])[]): HashedFolder => ({
     files: contents.map(([path, content]) => ({ path, size: content.length, hash: sha256(content) })),
     others: [],
   });
@@ -159,12 +163,12 @@ describe("objects", () => {
       ...changes,
     });
     expect(
-      danglingReferences(
+      findDanglingReferences(
         [reference({}), reference({ key: "i/u-1" }), reference({ sha256: undefined, size: undefined, key: "u-2" })],
         inventory.lines,
       ),
     ).toEqual([]);
-    const dangling = danglingReferences(
+    const dangling = findDanglingReferences(
       [
         reference({ key: "1" }),
         reference({ key: "" }),
@@ -282,6 +286,6 @@ test("a node's output, the manifests of several points, and hashes are parsed", 
 });
 
 test("no script contains a secret verbatim, and a value with a newline is refused", () => {
-  expect(script("true", { key: "GVFX_END_OF_SECRET\nrm -rf /" })).not.toMatch(/rm -rf \/\n/);
+  expect(buildNodeScript("true", { key: "GVFX_END_OF_SECRET\nrm -rf /" })).not.toMatch(/rm -rf \/\n/);
   expect(() => envFile({ MINIO_ROOT_PASSWORD: "a\nB=c" })).toThrow(/MINIO_ROOT_PASSWORD/);
 });

@@ -1,5 +1,5 @@
 import { parseListing } from "../../../scripts/data/restore/points-listing";
-import { formatRange, recoverableRanges, type Catalog } from "../../../scripts/data/restore/ranges";
+import { formatRange, recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/ranges";
 import { problem } from "../../command/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
 
@@ -22,7 +22,7 @@ test("output that is not a list is never treated as an empty repository", () => 
     expect(() => parse(...lines)).toThrow(problem("no-snapshot-list"));
 });
 
-test.each<[string, Catalog, [string, number, number][]]>([
+test.each<[string, BackupCatalog, [string, number, number][]]>([
   ["backups of earlier releases have none", listing([snapshot("a", 0), snapshot("b", 10)]), []],
   ["a base backup whose stream snapshot is missing has none", listing([base("a", "s1", 0)]), []],
   [

@@ -22,7 +22,7 @@ import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
-import { liveStreamScript } from "../../../scripts/data/restore/fetch";
+import { archiveLiveStreamScript } from "../../../scripts/data/restore/fetch";
 import type { RestoreReport } from "../../../scripts/data/restore/report";
 import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
 import { parseReplayEnd, scanWalScript, type ReplayEnd } from "../../../scripts/data/restore/wal-replay";
@@ -241,6 +241,8 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
       until: to,
       to,
     } as const;
-    expect(() => sh(liveStreamScript(at("server-2"), replay, at("copy-of-stream")))).toThrow(/repeat the command/);
+    expect(() => sh(archiveLiveStreamScript(at("server-2"), replay, at("copy-of-stream")))).toThrow(
+      /repeat the command/,
+    );
   });
 });

@@ -1,7 +1,7 @@
 import { chooseVersions, overlayInventory } from "../../../scripts/data/restore/object-overlay";
 import { planRestore } from "../../../scripts/data/restore/plan";
 import { inPlaceCommand, type Replay, type RestorePlan } from "../../../scripts/data/restore/types";
-import { parseMark, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
+import { parseStreamMark, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
 import { facts, FOLDER, manifest, node, POINT, request } from "./facts";
 
 const TO = new Date("2026-11-26T04:00:00Z");
@@ -12,7 +12,7 @@ describe("a stream", () => {
   const identity = { version: 1, id: "s1", systemIdentifier: postgres.systemIdentifier, timeline: 1, startLsn: "0/0" };
   const mark = { time: TO.toISOString(), lsn: "0/3000000" };
   const parse = (identityChanges: object, markChanges: object): unknown =>
-    parseMark(
+    parseStreamMark(
       {
         identity: JSON.stringify({ ...identity, ...identityChanges }),
         mark: JSON.stringify({ ...mark, ...markChanges }),

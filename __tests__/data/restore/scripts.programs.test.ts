@@ -13,14 +13,14 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hashScript, parseHashes, readScript } from "../../../scripts/data/restore/files";
-import { prepareFolder } from "../../../scripts/data/restore/fetch";
-import { script } from "../../../scripts/data/restore/shell";
+import { hashFilesScript, parseHashes, readFileScript } from "../../../scripts/data/restore/files";
+import { prepareFolderCommands } from "../../../scripts/data/restore/fetch";
+import { buildNodeScript } from "../../../scripts/data/restore/shell";
 import {
   arrangePostgresScript,
   discardScript,
-  markProvenScript,
-  removeScript,
+  markVerifiedScript,
+  removeRestoreFolderScript,
   swapScript,
   undoCheckScript,
   undoScript,
@@ -48,7 +48,9 @@ const names = (): string[] => readdirSync(root).sort();
 test("a secret is available byte for byte while the script runs, and is removed however it ends", () => {
   const secret = 'it\'s $HOME `id` \\ "two"';
   const seen = sh(
-    script('cat "$secrets/key"; printf "\\n%s\\n" "$secrets"; stat -c %a "$secrets/key"; fail "no"', { key: secret }),
+    buildNodeScript('cat "$secrets/key"; printf "\\n%s\\n" "$secrets"; stat -c %a "$secrets/key"; fail "no"', {
+      key: secret,
+    }),
   );
   expect(seen).toMatchObject({
     status: 1,
@@ -60,7 +62,7 @@ test("a secret is available byte for byte while the script runs, and is removed 
 
 test("all cleanups run, and the first failure's exit status is kept", () => {
   put("left");
-  expect(sh(script("exit 7", {}, `rm ${quoted(join(root, "left"))}; false`)).status).toBe(7);
+  expect(sh(buildNodeScript("exit 7", {}, `rm ${quoted(join(root, "left"))}; false`)).status).toBe(7);
   expect(names()).toEqual([]);
 });
 
@@ -69,20 +71,20 @@ test("files of any name are hashed; a name that programs write differently is re
   put("a/ two  spaces", "two");
   put("a/ünï", "");
   symlinkSync("/etc/passwd", join(root, "a/link"));
-  const { files, others } = parseHashes(sh(hashScript(join(root, "a"))).lines);
+  const { files, others } = parseHashes(sh(hashFilesScript(join(root, "a"))).lines);
   expect(Object.fromEntries(files.map(({ path, size, hash }) => [path, `${size} ${hash.slice(0, 8)}`]))).toEqual({
     "one file": "3 7692c3ad",
     " two  spaces": "3 3fc4ccfe",
     ünï: "0 e3b0c442",
   });
   expect(others).toEqual(["link"]);
-  expect(sh(hashScript(join(root, "nothing"))).lines).toEqual([]);
+  expect(sh(hashFilesScript(join(root, "nothing"))).lines).toEqual([]);
   put("b/odd\\name");
-  expect(sh(hashScript(join(root, "b")))).toMatchObject({
+  expect(sh(hashFilesScript(join(root, "b")))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining("odd"),
   });
-  expect(sh(readScript(join(root, "nothing")))).toMatchObject({
+  expect(sh(readFileScript(join(root, "nothing")))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining(join(root, "nothing")),
   });
@@ -91,14 +93,14 @@ test("files of any name are hashed; a name that programs write differently is re
 test("a folder that no restore created is never removed; an interrupted restore's folder is", () => {
   const folder = join(root, "gvfx-restore-1");
   put("gvfx-restore-1/mine");
-  expect(sh(script(prepareFolder(folder)))).toMatchObject({
+  expect(sh(buildNodeScript(prepareFolderCommands(folder)))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining(folder),
   });
-  expect(sh(removeScript(folder)).status).toBe(1);
+  expect(sh(removeRestoreFolderScript(folder)).status).toBe(1);
   expect(existsSync(join(folder, "mine"))).toBe(true);
   put("gvfx-restore-1/gvfx-restore", "unfinished\n");
-  expect(sh(script(prepareFolder(folder))).status).toBe(0);
+  expect(sh(buildNodeScript(prepareFolderCommands(folder))).status).toBe(0);
   expect(readdirSync(folder).sort()).toEqual(["gvfx-restore", "raw", "volumes"]);
 });
 
@@ -113,7 +115,7 @@ describe("in place", () => {
     put("gvfx-restore-1/volumes/gvfx-objectstore/new");
     const run = join(folder(), "raw/alloc/data");
     expect(sh(arrangePostgresScript(folder(), run)).status).toBe(0);
-    expect(sh(markProvenScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
+    expect(sh(markVerifiedScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
   });
 
   test("verified data is arranged in the jobs' layout, and its manifest and backup id are kept", () => {
@@ -193,7 +195,9 @@ describe("in place", () => {
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-postgres", "gvfx-restore-1"]);
     expect(existsSync(join(folder(), "stamp"))).toBe(false);
     writeFileSync(join(folder(), "gvfx-restore"), "unfinished\n");
-    expect(sh(markProvenScript(folder(), join(folder(), "raw"), join(folder(), "read-back"), RESTORED))).toMatchObject({
+    expect(
+      sh(markVerifiedScript(folder(), join(folder(), "raw"), join(folder(), "read-back"), RESTORED)),
+    ).toMatchObject({
       status: 1,
       complaint: expect.stringMatching(/volumes.*\/gvfx-objectstore/),
     });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
 import { unpackCommand } from "../../../scripts/data/restore/fetch";
-import { streamBetween } from "../../../scripts/systems/ssh-stream";
+import { streamBetweenNodes } from "../../../scripts/systems/ssh-stream";
 
 const node = (name: string) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" });
 const program = join(__dirname, "doubles", "ssh.sh");
@@ -18,7 +18,7 @@ const stream = (
   script: string,
   command: string,
   options: { readonly signal?: AbortSignal; readonly onBytes?: (count: number) => void } = {},
-) => streamBetween({ from: node("server-2"), script, to: node("server-1"), command }, { program, ...options });
+) => streamBetweenNodes({ from: node("server-2"), script, to: node("server-1"), command }, { program, ...options });
 
 test("every byte arrives and is counted; the receiver's command may hold any quote", async () => {
   let told = 0;
@@ -72,6 +72,9 @@ test("an interrupt ends both", async () => {
 
 test("a missing ssh program is reported", async () => {
   await expect(
-    streamBetween({ from: node("a"), script: "", to: node("b"), command: "true" }, { program: join(folder, "none") }),
+    streamBetweenNodes(
+      { from: node("a"), script: "", to: node("b"), command: "true" },
+      { program: join(folder, "none") },
+    ),
   ).rejects.toMatchObject({ reason: "no-ssh" });
 });

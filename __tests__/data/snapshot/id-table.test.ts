@@ -1,11 +1,11 @@
 import fc from "../../properties";
-import { Fingerprint, IdTable } from "../../../scripts/data/snapshot/id-table";
+import { IdFingerprint, IdTable } from "../../../scripts/data/snapshot/id-table";
 import { Random, randomId } from "../../../scripts/data/dataset/random";
 
-const fingerprint = new Fingerprint();
+const fingerprint = new IdFingerprint();
 function print(id: string): [number, number] {
   const bytes = Buffer.from(id);
-  fingerprint.of(bytes, 0, bytes.length);
+  fingerprint.compute(bytes, 0, bytes.length);
   return [fingerprint.high, fingerprint.low];
 }
 
@@ -29,7 +29,7 @@ test("acts as a set over as many passes as the memory limit requires, holding ea
         for (const id of new Set(ids)) if (table.find(...print(id)) === "again") held.set(id, (held.get(id) ?? 0) + 1);
         expect(table.size).toBeLessThanOrEqual(mostSlots);
         passes++;
-      } while (table.nextPart());
+      } while (table.nextPartition());
       expect(again).toEqual(twice);
       expect([...held.values()].every((times) => times === 1)).toBe(true);
       expect(held.size).toBe(new Set(ids).size);
@@ -54,14 +54,14 @@ test("values and marks stay with their ids as the table grows", () => {
   const table = new IdTable({ values: true });
   for (let i = 0; i < 30_000; i++) {
     table.add(...print(`id${i}`));
-    table.set(i, i + 1);
+    table.setValue(i, i + 1);
   }
   const wrong: number[] = [];
   for (let i = 0; i < 30_000; i += 2) {
     const there = table.find(...print(`id${i}`)) === "again";
-    if (!there || !table.has(i, i + 1) || table.has(i, i) || !table.mark() || table.mark()) wrong.push(i);
+    if (!there || !table.hasValue(i, i + 1) || table.hasValue(i, i) || !table.mark() || table.mark()) wrong.push(i);
   }
   expect(wrong).toEqual([]);
   expect(table.find(...print("other"))).toBe("new");
-  expect([table.size, table.unmarked()]).toEqual([30_000, 15_000]);
+  expect([table.size, table.countUnmarked()]).toEqual([30_000, 15_000]);
 });

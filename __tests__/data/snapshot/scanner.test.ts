@@ -1,6 +1,6 @@
 /** Compares the scanner with JSON.parse: it accepts valid JSON, except where Convex's export notation is stricter. */
 import fc from "../../properties";
-import { floatText, valueText, type Value } from "../../../scripts/data/dataset/notation";
+import { serializeFloat, serializeValue, type Value } from "../../../scripts/data/dataset/notation";
 import { DocumentScanner } from "../../../scripts/data/snapshot/scanner";
 
 const scanner = new DocumentScanner();
@@ -37,7 +37,9 @@ const value: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({
     ),
   ),
 })).value;
-const document = fc.dictionary(fc.stringMatching(/^[a-z][a-z0-9_]{0,8}$/), value).map((fields) => valueText(fields));
+const document = fc
+  .dictionary(fc.stringMatching(/^[a-z][a-z0-9_]{0,8}$/), value)
+  .map((fields) => serializeValue(fields));
 
 test("every valid Convex document is accepted, and its _id is found", () => {
   fc.assert(
@@ -46,7 +48,7 @@ test("every valid Convex document is accepted, and its _id is found", () => {
       fc.stringMatching(/^[0-9a-z]{31,37}$/),
       fc.double({ noNaN: true, noDefaultInfinity: true }),
       (text, id, time) => {
-        const line = `{"_creationTime":${floatText(time)},"_id":"${id}"${text === "{}" ? "" : ","}${text.slice(1)}`;
+        const line = `{"_creationTime":${serializeFloat(time)},"_id":"${id}"${text === "{}" ? "" : ","}${text.slice(1)}`;
         expect([scan(line), scanner.problem]).toEqual([true, ""]);
         expect(scanner.creationTime).toBe("float");
         expect(`junk\n${line}`.length).toBeGreaterThan(scanner.idEnd);

@@ -1,10 +1,10 @@
-import { OwnChecker, ThreadCheckers, type Checkers } from "../../../scripts/data/snapshot/checkers";
+import { MainThreadChecker, ThreadPoolChecker, type BlockChecker } from "../../../scripts/data/snapshot/checkers";
 import { MultisetDigest } from "../../../scripts/data/snapshot/digest";
-import { summed } from "../../../scripts/data/snapshot/number-kinds";
+import { mergeFieldCounts } from "../../../scripts/data/snapshot/number-kinds";
 import { problem } from "../../command/problem";
 import { smallDataset, unzip } from "./zip-files";
 
-async function check(checkers: Checkers, blocks: readonly Buffer[]): Promise<unknown> {
+async function check(checkers: BlockChecker, blocks: readonly Buffer[]): Promise<unknown> {
   try {
     // Each block gets its own buffer, because the buffer is transferred to a thread.
     const results = await Promise.all(
@@ -16,7 +16,7 @@ async function check(checkers: Checkers, blocks: readonly Buffer[]): Promise<unk
     const totals = await checkers.totals();
     const digest = new MultisetDigest();
     for (const { sum } of totals) digest.addSum(sum);
-    const numbers = summed(totals.map((one) => one.numbers)).sort((a, b) => (a.field < b.field ? -1 : 1));
+    const numbers = mergeFieldCounts(totals.map((one) => one.numbers)).sort((a, b) => (a.field < b.field ? -1 : 1));
     return {
       results: results.map(({ lines, ids, problems }) => ({ lines, ids: [...ids], problems })),
       digest: digest.hex(),
@@ -32,13 +32,13 @@ test("several threads find the same as one, block by block, and reset after the 
   const files = await unzip(await smallDataset(2));
   const blocks = ["set_kinds", "set_nested", "set_ticks"].map((table) => files.get(`${table}/documents.jsonl`)!);
   blocks.push(Buffer.from('{"_id":"x"}\nno\n'));
-  const own = await check(new OwnChecker(), blocks);
+  const own = await check(new MainThreadChecker(), blocks);
   expect(own).toMatchObject({ again: true });
-  expect(await check(new ThreadCheckers(2), blocks)).toEqual(own);
+  expect(await check(new ThreadPoolChecker(2), blocks)).toEqual(own);
 });
 
 test("a thread that ends early causes an error instead of a hang", async () => {
-  const checkers = new ThreadCheckers(1);
+  const checkers = new ThreadPoolChecker(1);
   await checkers.close();
   await expect(checkers.totals()).rejects.toThrow(problem("thread-ended"));
 });

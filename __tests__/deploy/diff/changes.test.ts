@@ -6,10 +6,10 @@ import type { EnvironmentInput } from "../../../environments/schema";
 import { describePlan } from "../../../scripts/deploy/diff/describe";
 import { readPlan } from "../../../scripts/deploy/diff/plan";
 import {
-  dangersOf,
-  diffComment,
-  diffText,
-  exitCodeOf,
+  listDestructiveChanges,
+  formatDiffComment,
+  formatDiffText,
+  diffExitCode,
   type Diff,
   type StackOutcome,
 } from "../../../scripts/deploy/diff/report";
@@ -174,18 +174,18 @@ const CHANGES: Readonly<Record<string, Change>> = {
 
 describe.each(Object.entries(CHANGES))("%s", (name, change) => {
   const diff = diffOf(change);
-  const comment = diffComment(diff, { revision: "1a2b3c4" });
+  const comment = formatDiffComment(diff, { revision: "1a2b3c4" });
 
   test("as a comment", () => {
     expect(comment).toMatchSnapshot();
   });
 
-  test("as an exit status", () => expect(exitCodeOf(diff)).toBe(name === "nothing" ? 0 : 2));
+  test("as an exit status", () => expect(diffExitCode(diff)).toBe(name === "nothing" ? 0 : 2));
 
   test("flags exactly the destructive changes red at the top", () => {
-    const dangers = dangersOf(diff);
+    const dangers = listDestructiveChanges(diff);
     expect(dangers).toEqual((change.red ?? []).map((what) => expect.stringContaining(what)));
-    const text = diffText(diff);
+    const text = formatDiffText(diff);
     if (dangers.length > 0) {
       expect(comment.split("\n").slice(0, 5).join("\n")).toMatch(/CAUTION[\s\S]*🔴/);
       expect(text.split("\n")[1]).toMatch(/^ {2}!! /);

@@ -1,5 +1,5 @@
 /** For any diff, the comment is well-formed Markdown within GitHub's size limit. */
-import { commentMarker, diffComment, type Diff, type StackOutcome } from "../../../scripts/deploy/diff/report";
+import { commentMarker, formatDiffComment, type Diff, type StackOutcome } from "../../../scripts/deploy/diff/report";
 import fc from "../../properties";
 
 const MOST = 65_536;
@@ -22,7 +22,7 @@ const planned = (
   outputs: [],
 });
 const comment = (...stacks: StackOutcome[]): string =>
-  diffComment({ environment: "test", stacks, guardrails: { held: 1 } });
+  formatDiffComment({ environment: "test", stacks, guardrails: { held: 1 } });
 
 /** Returns the lines outside code fences. Throws if a fence is not closed. */
 function outsideFences(text: string): string[] {
@@ -121,7 +121,7 @@ test("every diff gives a well-formed comment within GitHub's limit", () => {
   fc.assert(
     fc.property(fc.array(outcome, { maxLength: 4 }), fc.option(nasty, { nil: undefined }), (stacks, broken) => {
       const diff: Diff = { environment: "test", stacks, guardrails: broken === undefined ? { held: 1 } : { broken } };
-      const text = diffComment(diff);
+      const text = formatDiffComment(diff);
       expect(length(text)).toBeLessThanOrEqual(MOST);
       // No lone surrogate, which truncation could leave.
       expect(text).not.toMatch(/\p{Cs}/u);

@@ -1,6 +1,6 @@
 /** How plans are described: real Terraform plans, and constructed ones that would need a provider. */
-import { planned } from "../../../scripts/deploy/diff/planned";
-import { diffComment, diffText, exitCodeOf, type Diff } from "../../../scripts/deploy/diff/report";
+import { planAndDescribeStack } from "../../../scripts/deploy/diff/planner";
+import { formatDiffComment, formatDiffText, diffExitCode, type Diff } from "../../../scripts/deploy/diff/report";
 import type { StackId } from "../../../scripts/systems/terraform/terraform";
 import { expectTranscript } from "../../command/transcript";
 import { planOf, PLANS } from "./terraform-plans";
@@ -11,20 +11,22 @@ type Plans = readonly (readonly [string, unknown])[];
 const diffOf = async (plans: Plans): Promise<Diff> => ({
   environment: "test",
   stacks: await Promise.all(
-    plans.map(([stack, plan]) => planned(stack as StackId, { dependencies: [], terraform: {} }, async () => plan, "")),
+    plans.map(([stack, plan]) =>
+      planAndDescribeStack(stack as StackId, { dependencies: [], terraform: {} }, async () => plan, ""),
+    ),
   ),
   guardrails: { held: 7 },
 });
 
 async function told(plan: unknown): Promise<{ readonly status: number; readonly text: string }> {
   const diff = await diffOf([["app", plan]]);
-  return { status: exitCodeOf(diff), text: diffText(diff) + diffComment(diff) + JSON.stringify(diff) };
+  return { status: diffExitCode(diff), text: formatDiffText(diff) + formatDiffComment(diff) + JSON.stringify(diff) };
 }
 
 /** Compares the description of the plans, as stacks of one diff, with the transcript's scene. */
 async function expectTold(scene: string, plans: Plans): Promise<void> {
   const diff = await diffOf(plans);
-  expectTranscript("diff", [], { written: diffText(diff), status: exitCodeOf(diff) }, [], scene);
+  expectTranscript("diff", [], { written: formatDiffText(diff), status: diffExitCode(diff) }, [], scene);
 }
 
 test.each(Object.entries(PLANS))("%s, as Terraform plans it", async (name, { status }) => {

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
-import type { VolumeSystems } from "../../../scripts/deploy/first/volumes";
+import type { FirstBootClients } from "../../../scripts/deploy/first/volumes";
 
-export class DataNodeDouble implements VolumeSystems {
+export class DataNodeDouble implements FirstBootClients {
   readonly keys = new Map<string, string>();
   jobs: string[] = [];
 
@@ -22,7 +22,7 @@ export class DataNodeDouble implements VolumeSystems {
   onDataNode = async (script: string): Promise<string[]> =>
     execFileSync("sh", ["-s"], { input: script, encoding: "utf8", stdio: "pipe" }).split("\n");
 
-  consul: VolumeSystems["consul"] = () => ({
+  consul: FirstBootClients["consul"] = () => ({
     read: async (key) => (this.keys.has(key) ? { value: this.keys.get(key)!, index: 1 } : undefined),
     write: async (key, value) => Boolean(this.keys.set(key, value)),
   });

@@ -32,7 +32,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
   let env: Environment;
   const start = async (agent = false) => {
     double = await HcpDouble.start({ agent });
-    Object.assign(process.env, { SSL_CERT_FILE: double.authorityFile, TFE_TOKEN: double.token });
+    Object.assign(process.env, { SSL_CERT_FILE: double.caFile, TFE_TOKEN: double.token });
     env = {
       ...environment,
       name: "elsewhere",
@@ -66,7 +66,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     await expect(terraform.plan("app", "app.tfplan")).rejects.toThrow(/states\/app\.tfstate [^]*Fix: .*hcp move-state/);
 
     const client = new HcpClient(double.address, "example-org", double.token, {
-      ca: readFileSync(double.authorityFile!, "utf8"),
+      ca: readFileSync(double.caFile!, "utf8"),
     });
     await client.createWorkspace({ name: "gvfx-elsewhere-app" }, "prj-1");
     await hcpCommand(() => env, { write: () => undefined, client: () => client }).parseAsync(["move-state"], {
@@ -109,7 +109,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     synthesize(env, "one");
     const terraform = new Terraform(env);
     await terraform.init("app");
-    double.runs.triggered("gvfx-elsewhere-app");
+    double.runs.addTriggeredRun("gvfx-elsewhere-app");
     expect(await terraform.plan("app", "app.tfplan")).toMatchObject({
       resource_changes: [{ address: "terraform_data.thing", change: { actions: ["create"] } }],
     });

@@ -3,7 +3,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { HcpClient } from "../../../scripts/systems/hcp";
 import { hcpCommand } from "../../../scripts/deploy/hcp/command";
-import { SETTINGS, wantedWorkspaces } from "../../../scripts/deploy/hcp/wanted";
+import { WORKSPACE_SETTINGS, desiredWorkspaces } from "../../../scripts/deploy/hcp/desired-workspaces";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
@@ -62,7 +62,7 @@ async function init(
 const inits = async (scene: string, ...run: Parameters<typeof init>): Promise<void> =>
   expectTranscript("hcp init", run[0] ?? ARGS, await init(...run), [], scene);
 
-const names = (ids: readonly string[]) => ids.map((id) => organization.nameOf(id));
+const names = (ids: readonly string[]) => ids.map((id) => organization.workspaceName(id));
 
 test("project and four workspaces: runs on the agents, confirmed by an operator, each with its own credentials", async () => {
   expect((await init()).status).toBe(0);
@@ -71,7 +71,7 @@ test("project and four workspaces: runs on the agents, confirmed by an operator,
     STACK_IDS.map((stack) => `gvfx-production-${stack}`),
   );
   for (const { attributes, variables, project } of organization.workspaces) {
-    expect(attributes).toMatchObject({ ...SETTINGS, "agent-pool-id": "apool-1" });
+    expect(attributes).toMatchObject({ ...WORKSPACE_SETTINGS, "agent-pool-id": "apool-1" });
     expect([project, variables.every(({ sensitive }) => sensitive)]).toEqual([
       organization.projects.get("tv-goldviewfx"),
       true,
@@ -116,7 +116,7 @@ test("states are shared in the direction of the dependencies; applies lead up to
 
 test("state readers match the remote states in the synthesized stacks", () => {
   const stacks = synthesizeStacks(environment);
-  for (const { name, readers } of wantedWorkspaces(environment, backend)) {
+  for (const { name, readers } of desiredWorkspaces(environment, backend)) {
     const found = STACK_IDS.filter((stack) =>
       Object.values(stacks[stack].data?.terraform_remote_state ?? {}).some(
         ({ config }) => (config as { workspaces: { name: string } }).workspaces.name === name,
@@ -146,7 +146,7 @@ test("after an interruption at any point, the same command resumes to the same r
   for (let failsAt = 1; failsAt <= whole; failsAt++) {
     await double.close();
     await start();
-    double.failsAt = failsAt;
+    double.failAtChange = failsAt;
     expect((await init()).complained).toMatch(/\b500\b/);
     await init();
     expect([failsAt, double.changes.length]).toEqual([failsAt, whole + 1]);

@@ -99,10 +99,10 @@ test("after an interruption at any request, the same command resumes", async () 
   for (const at of [1, 2, 3]) {
     keep("app", state({ serial: at, outputs: {}, resources: [{ at }] }));
     double.changes.length = 0;
-    double.failsAt = at;
+    double.failAtChange = at;
     expect((await move()).complained).toMatch(/\b500\b/);
     expect(existsSync(join(STATES, "app.tfstate"))).toBe(true);
-    double.failsAt = undefined;
+    double.failAtChange = undefined;
     await move();
     expect([JSON.parse(double.states.current("gvfx-app")!), readdirSync(STATES)]).toEqual([
       expect.objectContaining({ resources: [{ at }] }),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { ImageLock } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
 import { imagesCommand, type ImagesDependencies } from "../../../scripts/deploy/images/command";
-import { homeOf } from "../../../scripts/deploy/images/reference";
+import { parseImageLocation } from "../../../scripts/deploy/images/reference";
 import { revisionTag } from "../../../scripts/deploy/images/revision";
 import { parsed } from "../../command/parsed";
 import { problem } from "../../command/problem";
@@ -61,7 +61,7 @@ class World {
       const at = reference.lastIndexOf(":");
       const image = this.local.get(reference)!;
       image.pushedTo.add(reference.slice(0, at));
-      const { host, repository } = homeOf(reference.slice(0, at));
+      const { host, repository } = parseImageLocation(reference.slice(0, at));
       this.remote.set(`${host}/${repository}:${reference.slice(at + 1)}`, this.keeps ?? image.digest);
       return answer(0, `${reference.slice(at + 1)}: digest: ${image.digest} size: 1`);
     },
@@ -284,4 +284,4 @@ test.each([
   ["ghcr.io/get-convex/convex-backend", "ghcr.io", "get-convex/convex-backend"],
   ["100.64.0.41:5000/backend", "100.64.0.41:5000", "backend"],
   ["localhost/a/b", "localhost", "a/b"],
-])("%s is in %s", (image, host, repository) => expect(homeOf(image)).toEqual({ host, repository }));
+])("%s is in %s", (image, host, repository) => expect(parseImageLocation(image)).toEqual({ host, repository }));

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Sources } from "../../../scripts/deploy/init/discover";
+import type { DiscoverySources } from "../../../scripts/deploy/init/discover";
 
 export const TOKEN = "11111111-2222-3333-4444-555555555555";
 export const CHECKSUM = "5a".repeat(32);
@@ -89,7 +89,7 @@ cat "$file"; printf '\n200'
  * @param home the user's home folder on every machine
  * @param logins receives the name of each machine that is logged in to
  */
-export function sourcesFor(machines: readonly Machine[], home: string, logins: string[]): Sources {
+export function sourcesFor(machines: readonly Machine[], home: string, logins: string[]): DiscoverySources {
   const at = (host: string): Machine => machines.find(({ address }) => address === host)!;
   const peer = ({ name, address }: Machine): object => ({
     HostName: name,

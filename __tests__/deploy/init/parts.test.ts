@@ -11,7 +11,7 @@ import { withDefaults } from "../../../environments/with-defaults";
 import { applyOverrides, parseOverride, type Override } from "../../../scripts/deploy/init/overrides";
 import { Interview } from "../../../scripts/deploy/init/questions";
 import { download, readChecksum } from "../../../scripts/deploy/init/releases";
-import { renderSource } from "../../../scripts/deploy/init/source";
+import { renderEnvironmentSource } from "../../../scripts/deploy/init/source";
 import { readTailnet, tailscaleCli } from "../../../scripts/deploy/init/tailnet";
 import { CHECKSUM, write } from "./machines";
 
@@ -59,7 +59,7 @@ test.each([
   ["the example", example],
   ["a lab, with the default commands", withDefaults({ ...labWithEgress, legacy: { host: labWithEgress.legacy.host } })],
 ])("the source of %s is as Prettier formats it, and has its values", async (_name, file) => {
-  const source = renderSource(file, "./environments/schema");
+  const source = renderEnvironmentSource(file, "./environments/schema");
   expect(await format(source, { parser: "typescript", printWidth: 120 })).toBe(source);
   const literal = source.slice(
     source.indexOf("export default") + "export default".length,

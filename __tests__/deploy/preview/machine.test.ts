@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { somebodys } from "../../environments/somebody";
-import { machineReport, type ProgramAnswer } from "../../../scripts/deploy/preview/machine";
+import { checkPrerequisites, type ProgramResult } from "../../../scripts/deploy/preview/prerequisites";
 
 const home = process.cwd();
 let checkout: string;
@@ -27,7 +27,7 @@ const ALL = {
 };
 
 function programs(answers: Readonly<Record<string, string>>) {
-  return (program: string): Promise<ProgramAnswer> =>
+  return (program: string): Promise<ProgramResult> =>
     Promise.resolve(
       Object.hasOwn(answers, program)
         ? { stdout: answers[program], failure: undefined }
@@ -42,19 +42,19 @@ const missing = async (
   answers: Readonly<Record<string, string>> = COMPLETE,
   env = environment,
 ) =>
-  (await machineReport(env, variables, programs(answers))).checks
+  (await checkPrerequisites(env, variables, programs(answers))).checks
     .filter((check) => !check.present)
     .map((check) => check.name);
 
 test("on a fully equipped machine nothing is missing, and the next command is deploy", async () => {
-  const report = await machineReport(environment, ALL, programs(COMPLETE));
+  const report = await checkPrerequisites(environment, ALL, programs(COMPLETE));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([]);
   expect(report.checks.find((check) => check.name === "Docker daemon")?.detail).toBe("28.0.1");
   expect(report.next.command).toBe("npm run gvfx -- deploy");
 });
 
 test("lists each value of the worked example to fill in first, and contacts none of its addresses", async () => {
-  const report = await machineReport(parseEnvironment("production", production), ALL, programs(COMPLETE));
+  const report = await checkPrerequisites(parseEnvironment("production", production), ALL, programs(COMPLETE));
   expect(report.next.command).toBe("npm run gvfx -- init");
   expect(report.toFillIn.map(({ path }) => path)).toEqual(
     expect.arrayContaining([
@@ -68,7 +68,7 @@ test("lists each value of the worked example to fill in first, and contacts none
 });
 
 test("on a bare machine each missing item is named, and the next command is doctor", async () => {
-  const report = await machineReport(environment, {}, programs({}));
+  const report = await checkPrerequisites(environment, {}, programs({}));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([
     "Terraform",
     "Docker daemon",
@@ -107,7 +107,7 @@ test("an OAuth client needs both halves", async () => {
 
 test("a missing CA file does not block the next step, because the system may trust the CA", async () => {
   const { CONSUL_CACERT: _consul, VAULT_CACERT: _vault, ...known } = ALL;
-  const report = await machineReport(environment, known, programs(COMPLETE));
+  const report = await checkPrerequisites(environment, known, programs(COMPLETE));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([
     "CONSUL_CACERT",
     "VAULT_CACERT",
@@ -116,7 +116,7 @@ test("a missing CA file does not block the next step, because the system may tru
 });
 
 test("an SSH agent without a key counts as missing", async () => {
-  const report = await machineReport(
+  const report = await checkPrerequisites(
     environment,
     ALL,
     programs({ terraform: COMPLETE.terraform, docker: COMPLETE.docker }),
@@ -159,7 +159,11 @@ test("requires only what the environment uses", async () => {
 });
 
 test("no value of a credential is shown", async () => {
-  const report = await machineReport(environment, { ...ALL, VAULT_TOKEN: "hvs.not-to-be-seen" }, programs(COMPLETE));
+  const report = await checkPrerequisites(
+    environment,
+    { ...ALL, VAULT_TOKEN: "hvs.not-to-be-seen" },
+    programs(COMPLETE),
+  );
   expect(JSON.stringify(report)).not.toContain("not-to-be-seen");
 });
 
@@ -168,7 +172,7 @@ test("a slow Terraform is not reported as having no version", async () => {
   writeFileSync(join(folder, "terraform"), "#!/bin/sh\ntrap 'exit 0' TERM\nwhile :; do /bin/sleep 0.1; done\n", {
     mode: 0o755,
   });
-  const { checks } = await machineReport(environment, { PATH: folder });
+  const { checks } = await checkPrerequisites(environment, { PATH: folder });
   rmSync(folder, { recursive: true });
   expect(checks[0]).toMatchObject({
     name: "Terraform",
@@ -187,7 +191,7 @@ test.each([
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, "");
   }
-  expect((await machineReport(environment, {}, programs({}))).next.command).toBe(`npm run gvfx -- ${command}`);
+  expect((await checkPrerequisites(environment, {}, programs({}))).next.command).toBe(`npm run gvfx -- ${command}`);
 });
 
 test("TERRAFORM_BINARY_NAME selects the program that is checked", async () => {

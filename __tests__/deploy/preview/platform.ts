@@ -8,7 +8,7 @@ import { production } from "../../../environments/example";
 import type { EnvironmentInput } from "../../../environments/schema";
 import lockFile from "../../../images.lock.json";
 import { platformModel, type PlatformModel } from "../../../scripts/deploy/preview/model";
-import { readSynthesized } from "../../../scripts/systems/terraform/manifest";
+import { readSynthesizedStacks } from "../../../scripts/systems/terraform/manifest";
 import { synthesize } from "../../../synth";
 
 export function modelOf(input: EnvironmentInput): PlatformModel {
@@ -16,7 +16,7 @@ export function modelOf(input: EnvironmentInput): PlatformModel {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-preview-"));
   try {
     synthesize(environment, outdir);
-    return platformModel(environment, parseImageLock(lockFile), readSynthesized(outdir));
+    return platformModel(environment, parseImageLock(lockFile), readSynthesizedStacks(outdir));
   } finally {
     rmSync(outdir, { recursive: true });
   }

@@ -5,7 +5,7 @@ import type { Browser, Page } from "playwright-core";
 import { production } from "../../../environments/example";
 import { previewPage } from "../../../scripts/deploy/preview/page";
 import { colocated } from "../../environments/colocated";
-import { CHROMIUM, launchChromium } from "../../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../scripts/build/screenshot/chromium";
 import { LONG_NAMES, modelOf } from "./platform";
 
 /** Folder in which the screenshots are saved, beside the page. */
@@ -19,10 +19,12 @@ type View = (typeof VIEWS)[number];
 
 const faults = (page: Page): Promise<string[]> => page.evaluate(`${IN_PAGE}; inPage.faults()`);
 
-const there = CHROMIUM ? describe : describe.skip;
+const there = CHROMIUM_EXECUTABLE ? describe : describe.skip;
 
 there(
-  CHROMIUM ? "in headless Chromium" : "in headless Chromium (skipped: none at CHROMIUM_PATH or in the usual places)",
+  CHROMIUM_EXECUTABLE
+    ? "in headless Chromium"
+    : "in headless Chromium (skipped: none at CHROMIUM_PATH or in the usual places)",
   () => {
     let browser: Browser;
     let shown: string;

@@ -1,7 +1,7 @@
 import { production, staging } from "../../../environments/example";
 import type { PlatformModel } from "../../../scripts/deploy/preview/model";
-import { machineText, previewText } from "../../../scripts/deploy/preview/text";
-import { sentence, table, wrap } from "../../../scripts/deploy/preview/text/table";
+import { prerequisitesText, previewText } from "../../../scripts/deploy/preview/text";
+import { formatParagraph, formatWrappedTable, wrap } from "../../../scripts/deploy/preview/text/table";
 import { modelOf } from "./platform";
 
 // Some tests synthesize all four stacks again, beside other suites on few cores.
@@ -101,13 +101,13 @@ test("the machine's part says what is there, what is missing and what to do next
     ],
     next: { command: "npx cdktf diff foundation", why: "shows it" },
   };
-  expect(machineText(report)).toMatchSnapshot();
+  expect(prerequisitesText(report)).toMatchSnapshot();
 });
 
 describe("tables", () => {
   test("wrap the widest column at words and keep the others", () => {
     expect(
-      table(
+      formatWrappedTable(
         [
           ["a", "one two three"],
           ["bb", "four"],
@@ -118,15 +118,15 @@ describe("tables", () => {
   });
 
   test("never cut a word", () => {
-    expect(table([["unbreakable", "x"]], { width: 5 })).toEqual(["  unbreakable  x"]);
+    expect(formatWrappedTable([["unbreakable", "x"]], { width: 5 })).toEqual(["  unbreakable  x"]);
     expect(wrap("unbreakable x", 4)).toEqual(["unbreakable", "x"]);
   });
 
   test("do not break at a non-breaking space", () => {
-    expect(sentence("1\u00a0a 22\u00a0bb", { width: 8 })).toEqual(["  1 a", "  22 bb"]);
+    expect(formatParagraph("1\u00a0a 22\u00a0bb", { width: 8 })).toEqual(["  1 a", "  22 bb"]);
   });
 
   test("without rows print nothing", () => {
-    expect(table([], { width: 80 })).toEqual([]);
+    expect(formatWrappedTable([], { width: 80 })).toEqual([]);
   });
 });

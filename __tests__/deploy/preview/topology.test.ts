@@ -1,14 +1,14 @@
 import fc from "../../properties";
 import { production } from "../../../environments/example";
-import type { Flow, Party } from "../../../scripts/deploy/preview/model/flows";
-import { lanes } from "../../../scripts/deploy/preview/topology/lanes";
-import { layout, NARROW, WIDE } from "../../../scripts/deploy/preview/topology/layout";
+import type { Flow, FlowParticipant } from "../../../scripts/deploy/preview/model/flows";
+import { assignFlowsToLanes } from "../../../scripts/deploy/preview/topology/lanes";
+import { layOutTopology, NARROW_LAYOUT, WIDE_LAYOUT } from "../../../scripts/deploy/preview/topology/layout";
 import { LONG_NAMES, modelOf } from "./platform";
 
 const model = modelOf(production);
 
-const party = (id: string, kind: Party["kind"]): Party => ({ id, kind, label: id, detail: "" });
-const rows: Party[] = [
+const party = (id: string, kind: FlowParticipant["kind"]): FlowParticipant => ({ id, kind, label: id, detail: "" });
+const rows: FlowParticipant[] = [
   party("p0", "people"),
   party("p1", "people"),
   ...["a", "b", "c", "d", "e"].map((id) => party(id, "job")),
@@ -29,7 +29,7 @@ describe("lanes", () => {
   test("represent exactly the flows", () => {
     fc.assert(
       fc.property(flowSets, (flows) => {
-        const said = lanes(rows, flows).flatMap(({ callers, called }) =>
+        const said = assignFlowsToLanes(rows, flows).flatMap(({ callers, called }) =>
           callers.flatMap((from) => called.map((to) => ({ from, to }))),
         );
         expect(pairs(said)).toEqual(pairs(flows));
@@ -41,7 +41,7 @@ describe("lanes", () => {
     fc.assert(
       fc.property(flowSets, (flows) => {
         const taken = new Map<number, Set<number>>();
-        for (const { callers, called, column } of lanes(rows, flows)) {
+        for (const { callers, called, column } of assignFlowsToLanes(rows, flows)) {
           const touched = [...callers, ...called].map((id) => rows.findIndex((row) => row.id === id));
           const own = taken.get(column) ?? new Set<number>();
           for (let row = Math.min(...touched); row <= Math.max(...touched); row += 1) {
@@ -55,19 +55,19 @@ describe("lanes", () => {
   });
 
   test("of a party that is not drawn are left out", () => {
-    expect(lanes([party("a", "job")], [{ from: "a", to: "elsewhere", ports: [], what: "" }])).toEqual([]);
+    expect(assignFlowsToLanes([party("a", "job")], [{ from: "a", to: "elsewhere", ports: [], what: "" }])).toEqual([]);
   });
 });
 
 describe.each([
-  ["wide", WIDE],
-  ["narrow", NARROW],
+  ["wide", WIDE_LAYOUT],
+  ["narrow", NARROW_LAYOUT],
 ] as const)("%s drawing", (_format, measures) => {
   describe.each([
     ["production", model],
     ["the longest names", modelOf(LONG_NAMES)],
   ] as const)("of %s", (_name, drawn) => {
-    const { width, height, boxes, labels, wires } = layout(drawn, measures);
+    const { width, height, boxes, labels, wires } = layOutTopology(drawn, measures);
 
     test("keeps everything on the canvas", () => {
       for (const box of boxes) {
@@ -94,7 +94,10 @@ describe.each([
       for (const job of drawn.jobs) expect(ids).toContain(`${job.id} 0`);
       const ends = wires.reduce((sum, wire) => sum + wire.ends.length, 0);
       expect(ends).toBe(
-        lanes(drawn.parties, drawn.flows).reduce((sum, { callers, called }) => sum + callers.length + called.length, 0),
+        assignFlowsToLanes(drawn.parties, drawn.flows).reduce(
+          (sum, { callers, called }) => sum + callers.length + called.length,
+          0,
+        ),
       );
       expect(labels.every(({ in: box }) => ids.includes(box))).toBe(true);
     });
@@ -107,7 +110,7 @@ describe.each([
 });
 
 test("replicas are drawn on the nodes where they may run", () => {
-  const { boxes, labels } = layout(model, WIDE);
+  const { boxes, labels } = layOutTopology(model, WIDE_LAYOUT);
   const x = (id: string) => boxes.find((box) => box.id === id)!.x;
   expect(boxes.filter(({ id }) => id.startsWith("gvfx-api "))).toHaveLength(2);
   expect(boxes.filter(({ id }) => id.startsWith("gvfx-worker "))).toMatchObject([{ style: "floating" }]);

@@ -88,9 +88,9 @@ export class AppDouble {
       return { status: 404, type: "text/plain", body: "This section is not open yet.", side: undefined };
     if (page !== undefined && this.sections === "absent")
       return { status: 404, type: "text/html", body: "<html>404</html>", side };
-    if (page !== undefined) return { status: 200, type: "text/html", body: frontend.page(pathname), side };
+    if (page !== undefined) return { status: 200, type: "text/html", body: frontend.renderPage(pathname), side };
     if (pathname === frontend.SCRIPT_PATH) {
-      const body = frontend.script({ goldPairs: this.pagePairs.gold, cryptoPairs: this.pagePairs.crypto });
+      const body = frontend.renderScript({ goldPairs: this.pagePairs.gold, cryptoPairs: this.pagePairs.crypto });
       return { status: 200, body, side, ...this.script };
     }
     if (pathname === "/api/backend/bingx/market-data/candles") {

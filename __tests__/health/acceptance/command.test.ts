@@ -3,8 +3,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { acceptancePage, textAcceptance, writeAcceptance } from "../../../scripts/health/acceptance/report";
-import { verdictOf, type AcceptanceResult, type Checked } from "../../../scripts/health/acceptance/result";
+import {
+  acceptancePage,
+  formatAcceptanceResult,
+  writeAcceptanceReport,
+} from "../../../scripts/health/acceptance/report";
+import { overallVerdict, type AcceptanceResult, type CheckResult } from "../../../scripts/health/acceptance/result";
 import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command/outcome";
 import { environment as env } from "../../jobs/worked-example";
 
@@ -29,7 +33,7 @@ async function smoke(outcomes: readonly Outcome[], ...args: string[]) {
         })),
       );
     },
-    save: (result) => writeAcceptance(result, parent),
+    save: (result) => writeAcceptanceReport(result, parent),
     now: () => new Date("2026-01-01T12:00:00.000Z"),
   });
   process.exitCode = undefined;
@@ -63,12 +67,12 @@ test("the worst verdict sets the exit status, and a report accompanies the table
 });
 
 test("planted: a run without checks does not pass", async () => {
-  expect(verdictOf([])).toBe("inconclusive");
+  expect(overallVerdict([])).toBe("inconclusive");
   expect(await smoke([])).toMatchObject({ status: 3 });
 });
 
 test("the page shows labelled figures and timelines, with each bound beside its value", () => {
-  const checks: Checked[] = [{ id: "a", title: "<b>checked</b>", outcome: fail("it & that", "mend") }];
+  const checks: CheckResult[] = [{ id: "a", title: "<b>checked</b>", outcome: fail("it & that", "mend") }];
   const result: AcceptanceResult = {
     version: 1,
     name: "drill failover",
@@ -90,7 +94,7 @@ test("the page shows labelled figures and timelines, with each bound beside its 
       },
     ],
   };
-  expect(textAcceptance(result)).toMatch(/✗.* longest gap +5200 ms.*5000/);
+  expect(formatAcceptanceResult(result)).toMatch(/✗.* longest gap +5200 ms.*5000/);
   const page = acceptancePage(result);
   expect(page).toContain("&lt;b&gt;checked&lt;/b&gt;");
   expect(page).not.toContain("<b>");

@@ -3,8 +3,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { compared, measure, type Baseline, type Workload } from "../../../scripts/health/acceptance/perf";
-import { verdictOf } from "../../../scripts/health/acceptance/result";
+import {
+  compareWithBaseline,
+  measureWorkloads,
+  type Baseline,
+  type Workload,
+} from "../../../scripts/health/acceptance/perf";
+import { overallVerdict } from "../../../scripts/health/acceptance/result";
 import { percentile } from "../../../scripts/command/collections";
 import { saidBy } from "./said";
 
@@ -12,7 +17,7 @@ const signal = new AbortController().signal;
 
 /** Returns a workload whose requests advance a fake clock by `ms`. */
 function workload(id: string, ms: () => number, clock: { time: number }): Workload {
-  return { id, title: id, once: () => Promise.resolve(void (clock.time += ms())) };
+  return { id, title: id, sendRequest: () => Promise.resolve(void (clock.time += ms())) };
 }
 const baseline = (p95: number): Baseline => ({
   version: 1,
@@ -36,11 +41,19 @@ test("median, 95th percentile and rate exclude each client's first request; fail
   // 500 ms for the connection, then 10 ms, and one of twenty 100 ms.
   const slow = workload("read", () => [500][number++] ?? (number === 11 ? 100 : 10), clock);
   expect(
-    await measure([slow], { concurrency: 1, iterations: 20 }, { now: () => clock.time, signal, say: () => undefined }),
+    await measureWorkloads(
+      [slow],
+      { concurrency: 1, iterations: 20 },
+      { now: () => clock.time, signal, say: () => undefined },
+    ),
   ).toEqual([{ id: "read", p50: 10, p95: 10, perSecond: expect.closeTo(20_000 / 790, 1), failed: 0 }]);
-  const failing: Workload = { id: "read", title: "read", once: () => Promise.reject(new Error("500")) };
+  const failing: Workload = { id: "read", title: "read", sendRequest: () => Promise.reject(new Error("500")) };
   expect(
-    await measure([failing], { concurrency: 2, iterations: 6 }, { now: () => 0, signal, say: () => undefined }),
+    await measureWorkloads(
+      [failing],
+      { concurrency: 2, iterations: 6 },
+      { now: () => 0, signal, say: () => undefined },
+    ),
   ).toMatchObject([{ failed: 6, p95: 0 }]);
 });
 
@@ -49,8 +62,8 @@ describe("compared with a baseline", () => {
   const asked = [workload("read", () => 0, { time: 0 })];
 
   test("passes at exactly the allowed ratio; planted: a slower result fails with both numbers", () => {
-    expect(verdictOf(compared(asked, measured, baseline(20), 1.5, "record one").checks)).toBe("pass");
-    const slower = compared(asked, measured, baseline(19.9), 1.5, "record one");
+    expect(overallVerdict(compareWithBaseline(asked, measured, baseline(20), 1.5, "record one").checks)).toBe("pass");
+    const slower = compareWithBaseline(asked, measured, baseline(19.9), 1.5, "record one");
     expect(slower.checks[0].outcome).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/30\.0 ms.*1\.51.*19\.9 ms.*1\.5/),
@@ -59,12 +72,12 @@ describe("compared with a baseline", () => {
   });
 
   test("without a baseline nothing is proven; with failures the rest does not matter", () => {
-    expect(compared(asked, measured, undefined, 1.5, "record one").checks[0].outcome).toMatchObject({
+    expect(compareWithBaseline(asked, measured, undefined, 1.5, "record one").checks[0].outcome).toMatchObject({
       verdict: "inconclusive",
       mend: "record one",
     });
     expect(
-      compared(asked, [{ ...measured[0], failed: 7 }], baseline(100), 1.5, "record one").checks[0].outcome,
+      compareWithBaseline(asked, [{ ...measured[0], failed: 7 }], baseline(100), 1.5, "record one").checks[0].outcome,
     ).toMatchObject({ verdict: "fail", detail: expect.stringContaining("7 ") });
   });
 });
@@ -75,7 +88,9 @@ test("a baseline recorded on one side is compared on the other; an invalid basel
   const perf = (...args: string[]) =>
     saidBy(acceptanceCommands, ["perf", ...args], {
       workloads: () =>
-        Promise.resolve([{ id: "read", title: "read", once: () => new Promise((resolve) => setTimeout(resolve, 1)) }]),
+        Promise.resolve([
+          { id: "read", title: "read", sendRequest: () => new Promise((resolve) => setTimeout(resolve, 1)) },
+        ]),
       baseline: () => file,
     });
   const scene = (title: string, said: Said) =>

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { parsed } from "../../command/parsed";
 import type { Said } from "../../command/transcript";
 import type { Environment } from "../../../environments/schema";
-import type { AcceptanceDependencies } from "../../../scripts/health/acceptance/perform";
+import type { AcceptanceDependencies } from "../../../scripts/health/acceptance/action";
 import { environment } from "../../jobs/worked-example";
 
 export async function saidBy<Given extends AcceptanceDependencies>(

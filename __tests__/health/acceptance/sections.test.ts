@@ -1,7 +1,7 @@
 import { expectTranscript } from "../../command/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { foldChecks, runAcceptance, type Checked } from "../../../scripts/health/acceptance/result";
-import { sectionChecks, type SectionsExpected } from "../../../scripts/health/acceptance/sections";
+import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
+import { sectionChecks, type ExpectedSectionState } from "../../../scripts/health/acceptance/sections";
 import { AppDouble, TOKEN } from "./app-double";
 import { saidBy } from "./said";
 
@@ -14,15 +14,15 @@ beforeEach(async () => {
 });
 afterEach(() => app.close());
 
-const checks = (expected: SectionsExpected) =>
+const checks = (expected: ExpectedSectionState) =>
   sectionChecks({ expected, frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG });
-const sections = (expected: SectionsExpected = "open") => runAcceptance(checks(expected), signal);
-const failed = (checks: readonly Checked[]) =>
+const sections = (expected: ExpectedSectionState = "open") => runAcceptanceChecks(checks(expected), signal);
+const failed = (checks: readonly CheckResult[]) =>
   checks.flatMap(({ id, outcome }) => (outcome.verdict === "fail" ? [id] : []));
 
 /** Runs the command, and compares its output with the transcript's scene. */
 async function scene(title: string, ...args: readonly string[]): Promise<void> {
-  const sectionsOf = (_door: unknown, expected: SectionsExpected) => Promise.resolve(checks(expected));
+  const sectionsOf = (_door: unknown, expected: ExpectedSectionState) => Promise.resolve(checks(expected));
   const said = await saidBy(acceptanceCommands, ["sections", ...args], { sections: sectionsOf });
   expectTranscript("sections", args, said, [], title);
 }
@@ -42,7 +42,7 @@ test("planted: a section is open while it must be closed, and closed while it mu
 test("planted: the app's own 404 does not count as a closed section; an interrupted run is inconclusive", async () => {
   app.sections = "absent";
   await scene("an app that has no such page", "--expect", "closed");
-  const found = await runAcceptance(checks("open"), AbortSignal.abort());
+  const found = await runAcceptanceChecks(checks("open"), AbortSignal.abort());
   expect(new Set(found.map(({ outcome }) => outcome.verdict))).toEqual(new Set(["inconclusive"]));
 });
 
@@ -60,7 +60,7 @@ test("planted: a page of an image that was built with other pairs", async () => 
   app.pagePairs = { ...CATALOG, gold: ["XAGUSDT"] };
   const checks = await sections();
   expect(failed(checks)).toEqual(["gold-route"]);
-  expect(foldChecks(checks, "gvfx sections")).toMatchObject({
+  expect(combineCheckResults(checks, "gvfx sections")).toMatchObject({
     verdict: "fail",
     detail: expect.stringMatching(/^1 of 6 .*XAUTUSDT/),
     mend: expect.stringMatching(/gvfx sections$/),

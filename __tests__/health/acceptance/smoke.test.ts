@@ -2,12 +2,12 @@ import { Duration } from "../../../contracts/units";
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import { expectTranscript } from "../../command/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { textAcceptance } from "../../../scripts/health/acceptance/report";
+import { formatAcceptanceResult } from "../../../scripts/health/acceptance/report";
 import {
-  foldChecks,
-  runAcceptance,
+  combineCheckResults,
+  runAcceptanceChecks,
   type AcceptanceResult,
-  type Checked,
+  type CheckResult,
 } from "../../../scripts/health/acceptance/result";
 import { smokeChecks, type SmokeOptions, LIVE_FEEDS } from "../../../scripts/health/acceptance/smoke";
 import { AppDouble, RowsDouble, TOKEN } from "./app-double";
@@ -25,8 +25,8 @@ beforeEach(async () => {
 });
 afterEach(() => app.close());
 
-const smoke = (more: Partial<SmokeOptions> = {}): Promise<Checked[]> =>
-  runAcceptance(smokeChecks(options(more)), signal);
+const smoke = (more: Partial<SmokeOptions> = {}): Promise<CheckResult[]> =>
+  runAcceptanceChecks(smokeChecks(options(more)), signal);
 
 function options(more: Partial<SmokeOptions> = {}): SmokeOptions {
   return {
@@ -49,7 +49,7 @@ function options(more: Partial<SmokeOptions> = {}): SmokeOptions {
   };
 }
 /** Returns the checks that did not pass, by id. */
-const wrong = (checks: readonly Checked[]) =>
+const wrong = (checks: readonly CheckResult[]) =>
   Object.fromEntries(
     checks
       .filter(({ outcome }) => outcome.verdict !== "pass")
@@ -72,7 +72,7 @@ test("a working side passes, and is checked directly, wherever users are routed"
     "fresh",
     "alive",
   ]);
-  expect(foldChecks(checks, "gvfx smoke")).toEqual({ verdict: "pass", detail: "11 checks passed" });
+  expect(combineCheckResults(checks, "gvfx smoke")).toEqual({ verdict: "pass", detail: "11 checks passed" });
   const smokeOf = () => Promise.resolve(smokeChecks(options()));
   expectTranscript("smoke", [], await saidBy(acceptanceCommands, ["smoke"], { smoke: smokeOf }));
 });
@@ -145,7 +145,7 @@ test("planted: an app without its store of agents cannot trade, and fails", asyn
 });
 
 test("an interrupted run is inconclusive, not a failure of the side", async () => {
-  const found = await runAcceptance(smokeChecks(options()), AbortSignal.abort());
+  const found = await runAcceptanceChecks(smokeChecks(options()), AbortSignal.abort());
   const verdict = (id: string) => found.find((check) => check.id === id)!.outcome.verdict;
   expect(["api-health", "api-token", "rl-health", "frontend", "fresh"].map(verdict)).toEqual(
     Array(5).fill("inconclusive"),
@@ -192,7 +192,7 @@ test("two workers are reported first", async () => {
     figures: [],
     lanes: [],
   };
-  expect(textAcceptance({ ...result, checks } as AcceptanceResult)).toMatch(/^TWO WORKERS: /);
+  expect(formatAcceptanceResult({ ...result, checks } as AcceptanceResult)).toMatch(/^TWO WORKERS: /);
   expect(wrong(await smoke({ twoWorkers: async () => undefined }))).toEqual({});
 });
 

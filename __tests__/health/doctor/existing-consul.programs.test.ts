@@ -14,7 +14,7 @@ import {
 } from "../../../scripts/health/doctor/checks/node-consul";
 import { readConsulAgent } from "../../../scripts/health/doctor/existing-consul/agent";
 import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
-import { BEGIN, END } from "../../../scripts/health/doctor/probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
 import { colocated } from "../../environments/colocated";
 import { describeUnless } from "../../systems/terraform/terraform";
 
@@ -72,7 +72,10 @@ describeUnless(missing, "an existing Consul server", () => {
 
   async function doctor(): Promise<Record<"settings" | "tokens" | "dns", Outcome>> {
     const sockets = (await shell("ss -lntup")).split("\n").map((line) => `listener=${line.replace(/\s+/g, " ")}`);
-    const { listeners = [] } = parseFacts([BEGIN, "listening=known", ...sockets, END], undefined);
+    const { listeners = [] } = parseFacts(
+      [PROBE_BEGIN_MARKER, "listening=known", ...sockets, PROBE_END_MARKER],
+      undefined,
+    );
     const run = async (script: string): Promise<string[]> => {
       const output = await shell(script);
       for (const secret of [...storedSecrets(), ...(token ? [token] : [])]) expect(output).not.toContain(secret);

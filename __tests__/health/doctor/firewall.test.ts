@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Outcome } from "../../../scripts/command/outcome";
 import { firewallOutcome } from "../../../scripts/health/doctor/checks/node-firewall";
 import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
-import { BEGIN, END } from "../../../scripts/health/doctor/probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
 import { dataNode, env, witnessNode } from "./doubles/facts";
 
 const ruleset = (name: string): string => readFileSync(join(__dirname, "rulesets", `${name}.txt`), "utf8").trim();
@@ -13,7 +13,11 @@ const recorded = (name: string): string[] =>
   name.startsWith("ufw") ? iptables(ruleset(name)) : [`nftables=${ruleset(name)}`];
 
 function check(lines: readonly string[], node = dataNode): Outcome {
-  return firewallOutcome(env, node, parseFacts([BEGIN, "firewall=known", ...lines, END], undefined));
+  return firewallOutcome(
+    env,
+    node,
+    parseFacts([PROBE_BEGIN_MARKER, "firewall=known", ...lines, PROBE_END_MARKER], undefined),
+  );
 }
 
 test.each([
@@ -63,6 +67,8 @@ test.each([
 });
 
 test("rules that could not be read are never a pass", () => {
-  expect(firewallOutcome(env, dataNode, parseFacts([BEGIN, END], undefined)).verdict).toBe("inconclusive");
+  expect(firewallOutcome(env, dataNode, parseFacts([PROBE_BEGIN_MARKER, PROBE_END_MARKER], undefined)).verdict).toBe(
+    "inconclusive",
+  );
   expect(check(["nftables={"]).verdict).toBe("inconclusive");
 });

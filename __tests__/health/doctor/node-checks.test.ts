@@ -3,9 +3,9 @@ import type { FileFacts } from "../../../scripts/health/doctor/probe/facts";
 import type { X509Certificate } from "node:crypto";
 /** Verdicts on a node's facts, on both sides of every threshold. */
 import {
-  neededSpace,
-  spaceOutcome,
-  syncOutcome,
+  requiredFreeSpace,
+  diskSpaceOutcome,
+  syncLatencyOutcome,
   volumesOutcome,
 } from "../../../scripts/health/doctor/checks/node-disk";
 import {
@@ -15,11 +15,11 @@ import {
 } from "../../../scripts/health/doctor/checks/node-files";
 import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
 import {
-  clockCheck,
+  nodeClockOutcome,
   dockerOutcome,
   loginOutcome,
   platformOutcome,
-  programsOutcome,
+  agentVersionsOutcome,
   hostKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-system";
 import type { Outcome } from "../../../scripts/command/outcome";
@@ -40,16 +40,16 @@ describe("clock", () => {
     [510, 10, "inconclusive"],
     [511, 10, "fail"],
   ])("offset %d ms, uncertainty %d ms: %s", (milliseconds, uncertainty, expected) => {
-    expect(verdict(clockCheck(dataNode, facts({ clock: { milliseconds, uncertainty } })))).toBe(expected);
+    expect(verdict(nodeClockOutcome(dataNode, facts({ clock: { milliseconds, uncertainty } })))).toBe(expected);
   });
 
   test("an unsynchronized clock fails, even if it is correct now", () => {
-    expect(verdict(clockCheck(dataNode, facts({ synchronized: false })))).toBe("fail");
-    expect(verdict(clockCheck(dataNode, facts({ synchronized: undefined })))).toBe("pass");
+    expect(verdict(nodeClockOutcome(dataNode, facts({ synchronized: false })))).toBe("fail");
+    expect(verdict(nodeClockOutcome(dataNode, facts({ synchronized: undefined })))).toBe("pass");
   });
 
   test("an unreadable clock is inconclusive", () => {
-    expect(verdict(clockCheck(dataNode, facts({ clock: undefined })))).toBe("inconclusive");
+    expect(verdict(nodeClockOutcome(dataNode, facts({ clock: undefined })))).toBe("inconclusive");
   });
 });
 
@@ -75,23 +75,23 @@ describe("synchronous writes", () => {
     ["19, because the disk is too slow for more", "fail", Array<number>(19).fill(0.001)],
     ["none, because none was let", "inconclusive", []],
   ])("%s: %s", (_what, expected, seconds) => {
-    expect(verdict(syncOutcome(dataNode, timed(seconds)))).toBe(expected);
+    expect(verdict(syncLatencyOutcome(dataNode, timed(seconds)))).toBe(expected);
   });
 
   test("the environment can accept a slower disk, up to its own limit", () => {
     const verdicts = [0.02, 0.021].map((seconds) =>
-      verdict(syncOutcome(dataNode, timed(Array<number>(100).fill(seconds)), Duration.ms(20))),
+      verdict(syncLatencyOutcome(dataNode, timed(Array<number>(100).fill(seconds)), Duration.ms(20))),
     );
     expect(verdicts).toEqual(["pass", "fail"]);
   });
 
   test("a disk that was not timed is inconclusive", () => {
-    expect(verdict(syncOutcome(dataNode, facts({ syncs: new Map() })))).toBe("inconclusive");
+    expect(verdict(syncLatencyOutcome(dataNode, facts({ syncs: new Map() })))).toBe("inconclusive");
   });
 });
 
 describe("disk space", () => {
-  const needed = neededSpace(env, dataNode, "/var/lib/docker");
+  const needed = requiredFreeSpace(env, dataNode, "/var/lib/docker");
   const gib = (path: string): number => (needed.get(path)?.bytes ?? 0) / 2 ** 30;
 
   test("needs the node's reserve plus Nomad's own space, and room on both app nodes for the data and its backups", () => {
@@ -102,7 +102,7 @@ describe("disk space", () => {
       "/srv/gvfx": "24GiB",
     });
     expect(
-      Object.fromEntries([...neededSpace(env, otherNode, undefined)].map(([path, size]) => [path, `${size}`])),
+      Object.fromEntries([...requiredFreeSpace(env, otherNode, undefined)].map(([path, size]) => [path, `${size}`])),
     ).toEqual({ "/var/lib/nomad": "15GiB", "/var/lib/consul": "1GiB", "/srv/gvfx": "40GiB" });
   });
 
@@ -110,18 +110,18 @@ describe("disk space", () => {
     "%s on a separate disk: exactly enough, and a byte less",
     (path) => {
       const rest = goodFacts.disks.filter((d) => d.path !== path);
-      expect(verdict(spaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path))] })))).toBe("pass");
-      expect(verdict(spaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path) - 2 ** -30)] })))).toBe(
-        "fail",
-      );
+      expect(verdict(diskSpaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path))] })))).toBe("pass");
+      expect(
+        verdict(diskSpaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path) - 2 ** -30)] }))),
+      ).toBe("fail");
     },
   );
 
   test("paths on one disk need their sum", () => {
     const shared = (free: number) =>
       facts({ disks: [...needed.keys()].map((path) => disk(path, free, "/dev/sda1 on /")) });
-    expect(verdict(spaceOutcome(env, dataNode, shared(60)))).toBe("pass");
-    expect(spaceOutcome(env, dataNode, shared(59.9))).toMatchObject({
+    expect(verdict(diskSpaceOutcome(env, dataNode, shared(60)))).toBe("pass");
+    expect(diskSpaceOutcome(env, dataNode, shared(59.9))).toMatchObject({
       verdict: "fail",
       detail:
         "59.9 GiB free for /var/lib/nomad, /var/lib/consul, /var/lib/docker, /srv/gvfx, which need 60.0 GiB (/dev/sda1 on /)",
@@ -134,12 +134,12 @@ describe("disk space", () => {
     [undefined, "pass"],
   ])("inodes %p free: %s", (freeInodes, expected) => {
     expect(
-      verdict(spaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.map((d) => ({ ...d, freeInodes })) }))),
+      verdict(diskSpaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.map((d) => ({ ...d, freeInodes })) }))),
     ).toBe(expected);
   });
 
   test("a disk that was not measured is inconclusive", () => {
-    expect(spaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.slice(1) }))).toMatchObject({
+    expect(diskSpaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.slice(1) }))).toMatchObject({
       verdict: "inconclusive",
       detail: expect.stringContaining("/var/lib/nomad"),
     });
@@ -294,7 +294,7 @@ describe("platform and programs", () => {
     ["2.0.6", undefined, "fail"],
     [undefined, "1.21.5", "fail"],
   ])("nomad %p and consul %p on the node: %s", (nomad, consul, expected) => {
-    expect(verdict(programsOutcome(env, facts({ programs: { nomad, consul } })))).toBe(expected);
+    expect(verdict(agentVersionsOutcome(env, facts({ programs: { nomad, consul } })))).toBe(expected);
   });
 
   test.each([

@@ -7,7 +7,7 @@ import type { Outcome } from "../../../scripts/command/outcome";
 import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
 import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { probePlan } from "../../../scripts/health/doctor/probe/plan";
-import { BEGIN, END, probeScript } from "../../../scripts/health/doctor/probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER, probeScript } from "../../../scripts/health/doctor/probe/script";
 import { dataNode, env, facts } from "./doubles/facts";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-docker-config-"));
@@ -32,7 +32,10 @@ function check(host: string, content: string | Buffer): Outcome {
     encoding: "utf8",
   });
   expect(output).not.toContain(SECRET);
-  const { dockerConfig, credentialHelpers } = parseFacts([BEGIN, ...output.split("\n"), END], undefined);
+  const { dockerConfig, credentialHelpers } = parseFacts(
+    [PROBE_BEGIN_MARKER, ...output.split("\n"), PROBE_END_MARKER],
+    undefined,
+  );
   return registryCredentialsOutcome(withRegistry, dataNode, facts({ dockerConfig, credentialHelpers }));
 }
 

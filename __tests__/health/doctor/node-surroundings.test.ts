@@ -4,15 +4,19 @@ import {
   addressOutcome,
   keyExpiryOutcome,
   publicAddressOutcome,
-  reachOutcome,
+  connectivityOutcome,
   recursorsOutcome,
 } from "../../../scripts/health/doctor/checks/node-network";
 import { ownershipOutcome } from "../../../scripts/health/doctor/checks/node-ownership";
-import { legacyOutcome, portsOutcome, portUses } from "../../../scripts/health/doctor/checks/node-ports";
-import { nodeChecks, sshTrouble } from "../../../scripts/health/doctor/checks/nodes";
+import {
+  legacyPortConflictOutcome,
+  portsOutcome,
+  requiredPorts,
+} from "../../../scripts/health/doctor/checks/node-ports";
+import { nodeChecks, sshFailureOutcome } from "../../../scripts/health/doctor/checks/nodes";
 import type { Outcome } from "../../../scripts/command/outcome";
-import type { Listener, ReachState } from "../../../scripts/health/doctor/probe/facts";
-import { UNREAL_NAME } from "../../../scripts/health/doctor/probe/plan";
+import type { Listener, ConnectionAttemptResult } from "../../../scripts/health/doctor/probe/facts";
+import { NONEXISTENT_DNS_NAME } from "../../../scripts/health/doctor/probe/plan";
 import { dataNode, dnsHeader, env, facts, goodFacts, otherNode, witnessNode } from "./doubles/facts";
 
 const verdict = (outcome: Outcome | undefined): string | undefined => outcome?.verdict;
@@ -45,7 +49,7 @@ describe("ports", () => {
   );
 
   test("checks every agent, gateway and data port, the data ports only on the data node", () => {
-    expect(portUses(env, dataNode).map((use) => `${use.protocol} ${use.port}`)).toEqual([
+    expect(requiredPorts(env, dataNode).map((use) => `${use.protocol} ${use.port}`)).toEqual([
       "tcp 4646",
       "tcp 4647",
       "tcp 4648",
@@ -63,11 +67,11 @@ describe("ports", () => {
       "tcp 3210",
       "tcp 3211",
     ]);
-    expect(portUses(env, otherNode).map((use) => use.port)).not.toContain(5432);
-    expect(portUses(env, witnessNode).map((use) => use.port)).not.toContain(3000);
+    expect(requiredPorts(env, otherNode).map((use) => use.port)).not.toContain(5432);
+    expect(requiredPorts(env, witnessNode).map((use) => use.port)).not.toContain(3000);
   });
 
-  test.each(portUses(env, dataNode).map((use) => [`${use.protocol} ${use.port}`, use] as const))(
+  test.each(requiredPorts(env, dataNode).map((use) => [`${use.protocol} ${use.port}`, use] as const))(
     "%s bound on all addresses fails, and names the process",
     (_name, use) => {
       expect(portsOutcome(env, dataNode, listening(on(use.port, "*", "python3", use.protocol)))).toMatchObject({
@@ -130,28 +134,30 @@ describe("legacy on a node", () => {
   const moved = { frontend: 13000, api: 18787, rlService: 19101 } as unknown as typeof env.legacy.ports;
 
   test("must leave the gateway's ports first", () => {
-    expect(legacyOutcome(here(), dataNode)).toMatchObject({
+    expect(legacyPortConflictOutcome(here(), dataNode)).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3000 .*frontend.* 8787 /),
       mend: expect.stringContaining("legacy.ports"),
     });
-    expect(verdict(legacyOutcome(here(moved), dataNode))).toBe("pass");
+    expect(verdict(legacyPortConflictOutcome(here(moved), dataNode))).toBe("pass");
   });
 
   test("its own Convex also occupies a port on the data node", () => {
-    expect(legacyOutcome(here(moved, { convexUrl: `http://${dataNode.address}:3210` }), dataNode)).toMatchObject({
+    expect(
+      legacyPortConflictOutcome(here(moved, { convexUrl: `http://${dataNode.address}:3210` }), dataNode),
+    ).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3210 .*convex/),
     });
-    expect(verdict(legacyOutcome(here(moved, { convexUrl: `http://${dataNode.address}:13210` }), dataNode))).toBe(
-      "pass",
-    );
+    expect(
+      verdict(legacyPortConflictOutcome(here(moved, { convexUrl: `http://${dataNode.address}:13210` }), dataNode)),
+    ).toBe("pass");
   });
 
   test("is not checked when legacy is elsewhere or retired", () => {
-    expect(legacyOutcome(env, dataNode)).toBeUndefined();
-    expect(legacyOutcome(here(), otherNode)).toBeUndefined();
-    expect(legacyOutcome(here({}, { retired: true }), dataNode)).toBeUndefined();
+    expect(legacyPortConflictOutcome(env, dataNode)).toBeUndefined();
+    expect(legacyPortConflictOutcome(here(), otherNode)).toBeUndefined();
+    expect(legacyPortConflictOutcome(here({}, { retired: true }), dataNode)).toBeUndefined();
     expect(
       nodeChecks(here())
         .map((check) => check.id)
@@ -196,7 +202,7 @@ describe("network", () => {
     expect(verdict(keyExpiryOutcome(dataNode, facts({ tailscale: undefined })))).toBe("fail");
   });
 
-  const reaching = (at: string, state: ReachState) =>
+  const reaching = (at: string, state: ConnectionAttemptResult) =>
     facts({ reach: new Map([...(goodFacts.reach ?? []), [at, state]]) });
   test.each([
     ["100.64.0.21:8300", "open", "pass"],
@@ -207,13 +213,13 @@ describe("network", () => {
     ["registry.example.com:443", "unresolved", "fail"],
     ["100.64.0.22:8301", "unrouted", "fail"],
   ] as const)("%s %s: %s", (at, state, expected) => {
-    expect(verdict(reachOutcome(env, dataNode, reaching(at, state)))).toBe(expected);
+    expect(verdict(connectivityOutcome(env, dataNode, reaching(at, state)))).toBe(expected);
   });
 
   test("without a tailnet there is no policy to wait for", () => {
     const lab = { ...env, tailnet: { enabled: false as const, reason: "a container network" } };
-    expect(verdict(reachOutcome(lab, dataNode, reaching("100.64.0.21:8300", "silent")))).toBe("fail");
-    expect(verdict(reachOutcome(env, dataNode, facts({ reach: undefined })))).toBe("inconclusive");
+    expect(verdict(connectivityOutcome(lab, dataNode, reaching("100.64.0.21:8300", "silent")))).toBe("fail");
+    expect(verdict(connectivityOutcome(env, dataNode, facts({ reach: undefined })))).toBe("inconclusive");
   });
 
   test.each([
@@ -221,7 +227,7 @@ describe("network", () => {
     ["no answer records", "fail", dnsHeader(0, 0), "releases.hashicorp.com"],
     ["SERVFAIL", "fail", dnsHeader(2, 0), "releases.hashicorp.com"],
     ["REFUSED", "fail", dnsHeader(5, 0), "releases.hashicorp.com"],
-    ["no such name, where none was meant", "pass", dnsHeader(3, 0), UNREAL_NAME],
+    ["no such name, where none was meant", "pass", dnsHeader(3, 0), NONEXISTENT_DNS_NAME],
     ["no such name", "fail", dnsHeader(3, 0), "releases.hashicorp.com"],
     ["silence", "fail", [], "releases.hashicorp.com"],
     ["another's answer", "fail", [0, 0, ...dnsHeader(0, 1).slice(2)], "releases.hashicorp.com"],
@@ -256,7 +262,7 @@ test.each<[SshFailureReason, string, RegExp]>([
   ["interrupted", "inconclusive", /gvfx doctor/],
   ["other", "fail", /ssh -p 22 deploy@100\.64\.0\.11/],
 ])("ssh that fails with %s is %s, with a fix", (reason, expected, way) => {
-  const outcome = sshTrouble(dataNode, new SshFailure(reason, "what ssh said"));
+  const outcome = sshFailureOutcome(dataNode, new SshFailure(reason, "what ssh said"));
   expect(verdict(outcome)).toBe(expected);
   expect(mend(outcome)).toMatch(way);
 });

@@ -12,7 +12,12 @@ import { UnreadableFacts } from "../../../scripts/health/doctor/probe/lines";
 import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { probedNodes, probePlan, type ProbePlan, type ProbedNode } from "../../../scripts/health/doctor/probe/plan";
 import { clockSample, probeNode } from "../../../scripts/health/doctor/probe/probe";
-import { BEGIN, END, probeScript, SYNC_SAMPLES } from "../../../scripts/health/doctor/probe/script";
+import {
+  PROBE_BEGIN_MARKER,
+  PROBE_END_MARKER,
+  probeScript,
+  SYNC_SAMPLES,
+} from "../../../scripts/health/doctor/probe/script";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
 import { FakeNetwork, fakeNodeState, NODE_HOST_KEY, OTHER_HOST_KEY, type FakeNodeState } from "./doubles/node";
 import { startResolver } from "./doubles/resolver";
@@ -236,9 +241,12 @@ test("distinguishes an open port, a closed port and an unknown name, and queries
 });
 
 test("facts are read only between the probe's first and last line", () => {
-  expect(parseFacts(["Welcome!", "system=Fake", BEGIN, "system=Linux", END, "bye"], undefined).system).toBe("Linux");
+  expect(
+    parseFacts(["Welcome!", "system=Fake", PROBE_BEGIN_MARKER, "system=Linux", PROBE_END_MARKER, "bye"], undefined)
+      .system,
+  ).toBe("Linux");
   expect(() => parseFacts(["system=Linux"], undefined)).toThrow(UnreadableFacts);
-  expect(() => parseFacts([BEGIN, "system=Linux"], undefined)).toThrow(UnreadableFacts);
+  expect(() => parseFacts([PROBE_BEGIN_MARKER, "system=Linux"], undefined)).toThrow(UnreadableFacts);
 });
 
 test.each([
@@ -250,9 +258,9 @@ test.each([
     { address: "100.64.0.11", port: 53, program: "consul" },
   ],
 ])("a line of ss: %s", (line, expected) => {
-  expect(parseFacts([BEGIN, "listening=known", `listener=${line}`, END], undefined).listeners).toEqual([
-    expect.objectContaining(expected),
-  ]);
+  expect(
+    parseFacts([PROBE_BEGIN_MARKER, "listening=known", `listener=${line}`, PROBE_END_MARKER], undefined).listeners,
+  ).toEqual([expect.objectContaining(expected)]);
 });
 
 describe("ssh", () => {

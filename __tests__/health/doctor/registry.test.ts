@@ -1,5 +1,5 @@
 /** Checks of the registry, against a double that supports both authentication schemes. */
-import { ownRepositories, pullOutcome } from "../../../scripts/health/doctor/checks/registry";
+import { appRepositories, pullOutcome } from "../../../scripts/health/doctor/checks/registry";
 import type { Environment } from "../../../environments/schema";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
@@ -120,8 +120,8 @@ test("a CA unknown to this machine is inconclusive", async () => {
 
 test("checks only the repositories on this registry", () => {
   const env = productionEnvironment();
-  expect(ownRepositories(env)).toEqual(["tv-goldviewfx-backend", "tv-goldviewfx-frontend", "tv-goldviewfx-rl-service"]);
-  expect(ownRepositories({ images: { ...env.images, backend: "ghcr.io/example/backend" } })).toHaveLength(2);
+  expect(appRepositories(env)).toEqual(["tv-goldviewfx-backend", "tv-goldviewfx-frontend", "tv-goldviewfx-rl-service"]);
+  expect(appRepositories({ images: { ...env.images, backend: "ghcr.io/example/backend" } })).toHaveLength(2);
   expect(
     pullOutcome("registry.example.com", false, [
       { repository: "a", verdict: "refused" },

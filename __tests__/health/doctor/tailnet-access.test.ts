@@ -1,7 +1,7 @@
 /** The tailnet of three existing machines and a laptop before the first deploy, against a double of Tailscale's API. */
 import { onTailnet, type TailnetEnvironment } from "../../../constructs/tailnet/policy";
 import { parseEnvironment } from "../../../environments/parse";
-import { lockoutOutcome } from "../../../scripts/health/doctor/checks/tailnet-access";
+import { sshLockoutOutcome } from "../../../scripts/health/doctor/checks/tailnet-access";
 import { allChecks } from "../../../scripts/health/doctor/command";
 import { colocated } from "../../environments/colocated";
 import { runCheck } from "./doubles/run-check";
@@ -103,5 +103,5 @@ test.each([
   [["server-1"], "autogroup:self", "fail"],
   [["server-1"], "tag:nomad-server", "pass"],
 ])("Tailscale SSH on %j with a rule for %s: %s", (serving, dst, verdict) => {
-  expect(lockoutOutcome(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
+  expect(sshLockoutOutcome(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
 });

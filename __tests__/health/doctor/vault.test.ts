@@ -1,5 +1,10 @@
 /** Checks of Vault, against a double that answers as Vault and OpenBao do. */
-import { loginOutcome, mountOutcome, sealOutcome, versionOutcome } from "../../../scripts/health/doctor/checks/vault";
+import {
+  authMethodOutcome,
+  mountOutcome,
+  sealOutcome,
+  versionOutcome,
+} from "../../../scripts/health/doctor/checks/vault";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
@@ -244,7 +249,7 @@ test("a standby counts as a working server", () => {
 
 test("mounts and logins that cannot be listed are inconclusive", () => {
   expect(mountOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
-  expect(loginOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
+  expect(authMethodOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
 });
 
 test("a server's health is checked without the token", async () => {

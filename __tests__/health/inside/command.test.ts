@@ -5,7 +5,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Command } from "commander";
-import { insideCommands, whileConnected, type InsideDependencies } from "../../../scripts/health/inside/command";
+import {
+  logsAndExecCommands,
+  killOnDisconnectScript,
+  type LogsAndExecDependencies,
+} from "../../../scripts/health/inside/command";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -26,10 +30,10 @@ const allocations = async () => [allocation("aaaa", "server-1"), allocation("bbb
 
 afterEach(() => void (process.exitCode = undefined));
 
-async function run(args: readonly string[], more: InsideDependencies = {}): Promise<string[]> {
+async function run(args: readonly string[], more: LogsAndExecDependencies = {}): Promise<string[]> {
   const lines: string[] = [];
   const program = new Command();
-  for (const command of insideCommands(() => environment, {
+  for (const command of logsAndExecCommands(() => environment, {
     write: (text) => void lines.push(text),
     terminal: false,
     nomad: () => ({ allocations, taskLog: async () => undefined }),
@@ -79,7 +83,7 @@ test("the latest failure comes first, and an unreachable node does not block the
 test("a remote command ends when the connection closes, and otherwise with its own status", async () => {
   const shell = (command: readonly string[]) => {
     const child = spawn("sh", ["-s"], { stdio: ["pipe", "pipe", "inherit"] });
-    child.stdin.write(whileConnected(command));
+    child.stdin.write(killOnDisconnectScript(command));
     return child;
   };
   const [own] = (await once(shell(["sh", "-c", "exit 5"]), "exit")) as [number];

@@ -6,12 +6,12 @@ import { statusCommand, statusText } from "../../../scripts/health/status/comman
 import { platformSources } from "../../../scripts/health/status/sources";
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { connect, commandHints } from "../../../scripts/systems/connect";
-import { lookAtPlatform, seen } from "../../../scripts/health/status/look";
-import type { Age, End, JobSeen, PlatformSeen } from "../../../scripts/health/status/report";
-import { assembled, type PlatformStatus } from "../../../scripts/health/status/status";
-import { leaseCommands } from "../../../scripts/worker/lease-access";
+import { observePlatform, tryQuery } from "../../../scripts/health/status/observation";
+import type { Freshness, Expiry, ObservedJob, ObservedPlatform } from "../../../scripts/health/status/report";
+import { assembleStatus, type PlatformStatus } from "../../../scripts/health/status/status";
+import { leaseCommandHints } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
-import type { LeaseSeen } from "../../../scripts/worker/read-lease";
+import type { LeaseObservation } from "../../../scripts/worker/read-lease";
 import { readClaims } from "../../../scripts/health/status/claims";
 import { claimsIn, KEY, MemoryKv } from "../../procedure/memory-kv";
 import { Operator } from "../../worker/operator";
@@ -24,7 +24,7 @@ const NOW = new Date("2026-12-22T03:00:00Z");
 const help = commandHints(environment);
 const before = (duration: Duration): Date => new Date(NOW.getTime() - duration.milliseconds);
 
-const leaseWith = (change: Partial<LeaseSeen>): PlatformSeen["lease"] => ({
+const leaseWith = (change: Partial<LeaseObservation>): ObservedPlatform["lease"] => ({
   value: assessLease(
     {
       names: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
@@ -34,11 +34,11 @@ const leaseWith = (change: Partial<LeaseSeen>): PlatformSeen["lease"] => ({
       workers: [],
       ...change,
     },
-    leaseCommands(environment),
+    leaseCommandHints(environment),
   ),
 });
 
-const platform: PlatformSeen = {
+const platform: ObservedPlatform = {
   nomad: {
     value: {
       servers: [{ name: "server-1", address: "100.64.0.11", alive: true, leader: true }],
@@ -52,13 +52,13 @@ const platform: PlatformSeen = {
   lease: leaseWith({ unleased: ["process 12"] }),
   expected: { namespace: "gvfx", nomadServers: 1, nodes: ["server-1"], consulServers: 3, jobs: [] },
 };
-const backup: Age = {
+const backup: Freshness = {
   what: "newest backup",
   since: before(Duration.minutes(12)),
   atMost: Duration.minutes(30),
   help: help.job("gvfx-backup"),
 };
-const certificate: End = {
+const certificate: Expiry = {
   what: "Nomad's certificate on server-1",
   at: new Date(NOW.getTime() + Duration.days(200).milliseconds),
   renewWithin: Duration.days(30),
@@ -75,10 +75,10 @@ const recovery = {
   kit: { state: "current", changed: [], text: "current, created 2026-12-20 09:00 UTC" },
 } as const;
 const status = (
-  change: Partial<PlatformSeen> = {},
-  moments: Partial<Parameters<typeof assembled>[4]> = {},
+  change: Partial<ObservedPlatform> = {},
+  moments: Partial<Parameters<typeof assembleStatus>[4]> = {},
 ): PlatformStatus =>
-  assembled("production", { ...platform, ...change }, help, NOW, {
+  assembleStatus("production", { ...platform, ...change }, help, NOW, {
     ...recovery,
     backup: { value: [backup] },
     feeds: { value: [] },
@@ -171,7 +171,7 @@ describe("on three existing machines", () => {
       ends: { value: [certificate] },
       claims: { value: [] },
     };
-    const result = assembled("production", withoutVault, commandHints(env), NOW, moments);
+    const result = assembleStatus("production", withoutVault, commandHints(env), NOW, moments);
     expect([sources.vault, result.problems, result.unasked]).toEqual([undefined, [], []]);
     expect(statusText(result) + JSON.stringify(result)).not.toMatch(/vault/i);
   });
@@ -224,7 +224,7 @@ test("the backup stream is a system job for one of the two app nodes", () => {
     },
     tasks: [{ name: "wal", state: "running", failed: false, restarts: 0, lastEvent: "Started" }],
   } as const;
-  const hints = (allocations: JobSeen["allocations"], second: "ready" | "down"): string[] => {
+  const hints = (allocations: ObservedJob["allocations"], second: "ready" | "down"): string[] => {
     const known = "value" in platform.nomad ? platform.nomad.value : undefined!;
     const nodes = [...known.nodes, { ...known.nodes[0], name: "server-2", status: second }];
     const expected = { ...platform.expected, nodes: ["server-1", "server-2"] };
@@ -253,7 +253,7 @@ test("without credentials it still queries what needs none, and names the variab
     "https://100.64.0.22:8501",
     "https://100.64.0.23:8501",
   ]);
-  const unasked = await seen(async () => connection.nomad());
+  const unasked = await tryQuery(async () => connection.nomad());
   expect(unasked).toMatchObject({ unasked: true });
 });
 
@@ -268,7 +268,7 @@ test("an unresponsive system is included in the result", async () => {
     vault: gone,
     lease: gone,
   };
-  expect(await lookAtPlatform({ ...connection, gateways: [] })).toMatchObject({
+  expect(await observePlatform({ ...connection, gateways: [] })).toMatchObject({
     nomad: { error: "connection refused" },
     consul: { error: "connection refused" },
     vault: { error: "connection refused" },
@@ -281,14 +281,14 @@ describe("the command", () => {
   const run = async (seenNow: PlatformStatus, ...args: string[]): Promise<Said> => {
     const lines: string[] = [];
     const look = async () => seenNow;
-    const command = statusCommand(() => environment, { write: (text) => void lines.push(text), look });
+    const command = statusCommand(() => environment, { write: (text) => void lines.push(text), readStatus: look });
     await parsed(command, args, (text) => void lines.push(text));
     return { written: lines.join("\n"), status: process.exitCode };
   };
 
   test("fits one screen, and exits with 0 when healthy and 1 otherwise", async () => {
     const api = { id: "gvfx-api", version: 3 };
-    const jobs: readonly JobSeen[] = [
+    const jobs: readonly ObservedJob[] = [
       {
         id: api.id,
         job: { ...api, type: "service", stopped: false, periodic: false, groups: [{ name: "api", count: 1 }] },
@@ -397,7 +397,11 @@ describe("the command", () => {
     const past = async () => ({ nodes: [], allocations: [], deployments: [deployment] });
     const alert = { at: at + 1_000, until: at + 31_000, who: "witness", what: "alert", then: "NodeAway" } as const;
     const told = async () => ({ events: [alert], missing: ["guardian's ledger: no answer"] });
-    const command = statusCommand(() => environment, { write: (text) => void lines.push(text), past, told });
+    const command = statusCommand(() => environment, {
+      write: (text) => void lines.push(text),
+      readHistory: past,
+      readAlerts: told,
+    });
     await parsed(command, ["--since", "6h"], (text) => void lines.push(text));
     expect(process.exitCode).toBe(0);
     expect(lines.join("\n")).toMatch(

@@ -5,7 +5,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { readSecrets } from "../../../scripts/keys/kit/secrets";
 import { readKitStatus } from "../../../scripts/keys/kit/status";
-import { fillSecrets } from "../../../scripts/keys/secrets/fill";
+import { fillMissingSecrets } from "../../../scripts/keys/secrets/fill";
 import { openStoredClaims } from "../../../scripts/procedure/open-claims";
 import { connect } from "../../../scripts/systems/connect";
 import { ConsulCluster } from "../../../scripts/systems/consul/cluster";
@@ -83,7 +83,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     put("../key.txt", identity);
     put(FOUNDATION, stateText(7));
     await wipe();
-    await fillSecrets(env, as("operator").secrets(""), async ({ origin }, required) =>
+    await fillMissingSecrets(env, as("operator").secrets(""), async ({ origin }, required) =>
       required && origin === "operator" ? "given" : undefined,
     );
     await kv.writeAll("gvfx", { "worker-owner": "nomad", traffic: "nomad", "evidence/watch": "pass" });

@@ -36,7 +36,7 @@ async function rotate(...args: readonly string[]): Promise<Said> {
     file: () => file,
     management: () => nomad,
     legacyHolds: async () => legacyHolds,
-    authorityIsStale: async () => authorityIsStale,
+    isCaFileStale: async () => authorityIsStale,
   });
   await parsed(command.exitOverride().configureOutput({ writeErr: () => undefined }), args, logError);
   const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };

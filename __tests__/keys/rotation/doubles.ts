@@ -1,6 +1,6 @@
 /** Doubles of Terraform over foundation and cutover, of Nomad's management tokens, and of the rotation file. */
 import { FIRST_GENERATIONS, type Rotation } from "../../../contracts/rotation";
-import type { ManagementWorld } from "../../../scripts/keys/rotation/management-token";
+import type { AclBootstrapClient } from "../../../scripts/keys/rotation/management-token";
 import type { RotationFile } from "../../../scripts/keys/rotation/shared-keys";
 import type { ApplyOptions } from "../../../scripts/systems/terraform/stack";
 import type { Deployer, StackId } from "../../../scripts/systems/terraform/terraform";
@@ -17,13 +17,13 @@ export class FileDouble implements RotationFile {
 }
 
 /** Double of Nomad's management tokens, and of whether another may be created. */
-export class NomadDouble implements ManagementWorld {
+export class NomadDouble implements AclBootstrapClient {
   readonly tokens = new Set<string>();
   opened = false;
   /** Makes Nomad refuse to create a token. */
   refuses = false;
   readonly said: string[] = [];
-  async manages(token: string): Promise<boolean> {
+  async isManagementToken(token: string): Promise<boolean> {
     return this.tokens.has(token);
   }
   async resetIndex(): Promise<number> {
@@ -38,7 +38,7 @@ export class NomadDouble implements ManagementWorld {
     this.opened = false;
     this.said.push("close");
   }
-  async removeOthers(token: string): Promise<number> {
+  async deleteOtherTokens(token: string): Promise<number> {
     const others = [...this.tokens].filter((other) => other !== token);
     for (const other of others) this.tokens.delete(other);
     return others.length;

@@ -1,7 +1,7 @@
 /** Deleted secrets, against a real Vault dev server on loopback. */
 import { execSync } from "node:child_process";
 import { SECRETS } from "../../../contracts/secrets";
-import { fillSecrets, putSecrets } from "../../../scripts/keys/secrets/fill";
+import { fillMissingSecrets, putSecrets } from "../../../scripts/keys/secrets/fill";
 import { VaultClient } from "../../../scripts/systems/vault";
 import { VaultSecretStore } from "../../../scripts/systems/vault-secret-store";
 import { problem } from "../../command/problem";
@@ -15,7 +15,7 @@ describeUnless(missingProgram("vault"), "a deleted secret", () => {
   const client = () => new VaultClient(server.address, { ca: server.ca }, "root");
   const store = () => new VaultSecretStore(client(), "secret");
   const shell = (line: string) => execSync(line, { env: { ...process.env, ...server.variables } });
-  const init = () => fillSecrets(env, store(), async () => undefined);
+  const init = () => fillMissingSecrets(env, store(), async () => undefined);
   const backup = async () => (await client().readSecret("secret", "ops/backup"))!;
   const put = (field: string) =>
     putSecrets(env, store(), new Map([[SECRETS.find((s) => s.field === field)!, "given"]]));

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readText } from "../../../contracts/text-file";
 import { secretsCommand } from "../../../scripts/keys/secrets/command";
-import { readDotenv } from "../../../scripts/keys/secrets/dotenv";
+import { parseDotenv } from "../../../scripts/keys/secrets/dotenv";
 import { environment } from "../../jobs/worked-example";
 import { KeyValueDouble } from "./vault-double";
 
@@ -39,7 +39,7 @@ async function init(content: string | Buffer, scene?: string) {
   const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
   if (scene) expectTranscript("secrets init", ["--dotenv", file], said, [[folder, "‹folder›"]], scene);
   return {
-    strays: readDotenv(readText(file)).strays,
+    strays: parseDotenv(readText(file)).unparsedLines,
     token: vault.field("API_TOKEN"),
     key: vault.field("BINGX_API_KEY"),
     writes: vault.writes.length,

@@ -1,5 +1,5 @@
 import { JOBS, type JobName } from "../../../contracts/services";
-import type { Restarter, RunningReplica } from "../../../scripts/keys/secrets/rotate";
+import type { Restarter, ReplicaStatus } from "../../../scripts/keys/secrets/rotate";
 
 /** Double of a cluster that replaces a stopped replica, which becomes healthy after a delay. */
 export class JobsDouble implements Restarter {
@@ -8,7 +8,7 @@ export class JobsDouble implements Restarter {
   readonly stopped: string[] = [];
   readonly ranNow: JobName[] = [];
   /** Replicas by job, each with the time at which it becomes healthy. */
-  readonly copiesOf = new Map<JobName, { id: string; wellAt: number }[]>();
+  readonly copiesOf = new Map<JobName, { id: string; healthyAt: number }[]>();
   holder: string | undefined;
   /** A job whose new replicas never become healthy. */
   broken: JobName | undefined;
@@ -19,7 +19,7 @@ export class JobsDouble implements Restarter {
     for (const [job, count] of Object.entries(counts))
       this.copiesOf.set(
         job as JobName,
-        Array.from({ length: count }, () => ({ id: this.nextId(job), wellAt: 0 })),
+        Array.from({ length: count }, () => ({ id: this.nextId(job), healthyAt: 0 })),
       );
     this.holder = this.copiesOf.get(JOBS.worker)?.[0].id;
   }
@@ -29,15 +29,15 @@ export class JobsDouble implements Restarter {
     return `${job}-${this.placed}`;
   }
 
-  async copies(job: JobName): Promise<readonly RunningReplica[]> {
-    const copies = (this.copiesOf.get(job) ?? []).map(({ id, wellAt }) => ({ id, well: wellAt <= this.time }));
-    this.fewest.set(job, Math.min(this.fewest.get(job) ?? Infinity, copies.filter(({ well }) => well).length));
+  async listReplicas(job: JobName): Promise<readonly ReplicaStatus[]> {
+    const copies = (this.copiesOf.get(job) ?? []).map(({ id, healthyAt }) => ({ id, healthy: healthyAt <= this.time }));
+    this.fewest.set(job, Math.min(this.fewest.get(job) ?? Infinity, copies.filter(({ healthy }) => healthy).length));
     return copies;
   }
   async stop(id: string): Promise<void> {
     const [job, copies] = [...this.copiesOf].find(([, all]) => all.some((copy) => copy.id === id))!;
     this.stopped.push(id);
-    const fresh = { id: this.nextId(job), wellAt: this.broken === job ? Infinity : this.time + 5_000 };
+    const fresh = { id: this.nextId(job), healthyAt: this.broken === job ? Infinity : this.time + 5_000 };
     this.copiesOf.set(job, [...copies.filter((copy) => copy.id !== id), fresh]);
     if (this.holder === id) this.holder = fresh.id;
   }
@@ -46,7 +46,7 @@ export class JobsDouble implements Restarter {
   }
   /** A periodic job with a run in progress. */
   busy: JobName | undefined;
-  async underWay(job: JobName): Promise<boolean> {
+  async isRunInProgress(job: JobName): Promise<boolean> {
     return this.busy === job;
   }
   async runNow(job: JobName): Promise<void> {

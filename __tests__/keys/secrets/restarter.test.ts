@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { JOBS } from "../../../contracts/services";
-import { operatorRestarter } from "../../../scripts/keys/secrets/restarter";
+import { createJobRestarter } from "../../../scripts/keys/secrets/restarter";
 import type { Connection } from "../../../scripts/systems/connection";
 import { environment } from "../../jobs/worked-example";
 
@@ -38,7 +38,7 @@ test.each([
   };
   const connection = { env: environment, nomad: () => ({ ...endpoint, namespace: "gvfx" }), consul: () => endpoint };
   try {
-    await operatorRestarter(connection as unknown as Connection).stop("a-1");
+    await createJobRestarter(connection as unknown as Connection).stop("a-1");
   } finally {
     server.closeAllConnections();
     server.close();

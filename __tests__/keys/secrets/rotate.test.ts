@@ -5,7 +5,7 @@ import { SECRETS } from "../../../contracts/secrets";
 import { JOBS } from "../../../contracts/services";
 import { decryptAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
 import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
-import { ROTATABLE } from "../../../scripts/keys/secrets/rotate";
+import { ROTATABLE_SECRETS } from "../../../scripts/keys/secrets/rotate";
 import { environment } from "../../jobs/worked-example";
 import { JobsDouble } from "./jobs-double";
 import { KeyValueDouble } from "./vault-double";
@@ -70,7 +70,7 @@ async function scene(title: string, args: readonly string[], io?: SecretsDepende
 /** Returns the jobs whose replicas were stopped, in order, each once. */
 const order = (): string[] => [...new Set(jobs.stopped.map((id) => id.replace(/-\d+$/, "")))];
 
-test.each(ROTATABLE.map(({ field }) => field))(
+test.each(ROTATABLE_SECRETS.map(({ field }) => field))(
   "%s gets a new value, and exactly its readers are restarted",
   async (field) => {
     const before = new Map(SECRETS.map((secret) => [secret.field, vault.field(secret.field)]));
@@ -177,8 +177,8 @@ test("planted: a replica that stays unhealthy stops the rest, which is listed wi
   expect(jobs.stopped).toHaveLength(1);
   jobs.broken = undefined;
   jobs.copiesOf.set(JOBS.api, [
-    { id: "gvfx-api-90", wellAt: 0 },
-    { id: "gvfx-api-91", wellAt: 0 },
+    { id: "gvfx-api-90", healthyAt: 0 },
+    { id: "gvfx-api-91", healthyAt: 0 },
   ]);
   await scene("", ["restart", "gvfx-api", "gvfx-frontend", "gvfx-guardian"]);
 });
@@ -196,8 +196,8 @@ test("an interrupt lets the current restart finish, starts no other, and lists t
 
 test("planted: an interrupt during the checks writes nothing", async () => {
   const before = vault.values();
-  const copies = jobs.copies.bind(jobs);
-  jobs.copies = (job) => {
+  const copies = jobs.listReplicas.bind(jobs);
+  jobs.listReplicas = (job) => {
     process.emit("SIGINT");
     return copies(job);
   };
@@ -208,7 +208,7 @@ test("planted: an interrupt during the checks writes nothing", async () => {
 test("planted: an interrupt during the last restart leaves the backup key unchanged", async () => {
   jobs.copiesOf.delete(JOBS.frontend);
   jobs.copiesOf.delete(JOBS.guardian);
-  jobs.copiesOf.set(JOBS.api, [{ id: "gvfx-api-80", wellAt: 0 }]);
+  jobs.copiesOf.set(JOBS.api, [{ id: "gvfx-api-80", healthyAt: 0 }]);
   const stop = jobs.stop.bind(jobs);
   jobs.stop = async (id) => {
     await stop(id);
@@ -243,7 +243,7 @@ test.each(["abc#def", "a$b", "'it'\\''s'", '"a\\"b"', "two words", "'a'# no comm
 );
 
 test("planted: nothing is written or restarted while a replica is unhealthy", async () => {
-  jobs.copiesOf.get(JOBS.frontend)![0].wellAt = Infinity;
+  jobs.copiesOf.get(JOBS.frontend)![0].healthyAt = Infinity;
   const before = vault.field("API_TOKEN");
   const status = await scene("with an unhealthy replica", ["rotate", "API_TOKEN"]);
   expect([status, jobs.stopped, vault.field("API_TOKEN")]).toEqual([2, [], before]);
@@ -251,15 +251,15 @@ test("planted: nothing is written or restarted while a replica is unhealthy", as
 
 test("planted: a replica that is unplaced or not running counts as unhealthy", async () => {
   jobs.copiesOf.set(JOBS.api, [
-    { id: "gvfx-api-1", wellAt: 0 },
-    { id: "", wellAt: Infinity },
+    { id: "gvfx-api-1", healthyAt: 0 },
+    { id: "", healthyAt: Infinity },
   ]);
   await scene("a copy that Nomad has not placed", ["rotate", "BINGX_API_KEY"], { prompt: async () => "new" });
   expect(jobs.stopped).toEqual([]);
 });
 
 test("planted: readers of derived secrets are checked too", async () => {
-  jobs.copiesOf.get(JOBS.worker)![0].wellAt = Infinity;
+  jobs.copiesOf.get(JOBS.worker)![0].healthyAt = Infinity;
   const before = vault.field("APP_DB_PASSWORD");
   await scene("readers of what follows from a secret", ["rotate", "APP_DB_PASSWORD"]);
   expect(vault.field("APP_DB_PASSWORD")).toBe(before);
@@ -274,7 +274,7 @@ test("planted: while a backup runs its key stays", async () => {
 test("planted: a lease that no worker acquires does not count as a handover", async () => {
   jobs.stop = async (id) => {
     jobs.stopped.push(id);
-    jobs.copiesOf.set(JOBS.worker, [{ id: "gvfx-worker-99", wellAt: 0 }]);
+    jobs.copiesOf.set(JOBS.worker, [{ id: "gvfx-worker-99", healthyAt: 0 }]);
     jobs.holder = undefined;
   };
   await scene("the lease that nobody takes", ["restart", JOBS.worker]);

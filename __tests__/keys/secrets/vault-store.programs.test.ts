@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Environment } from "../../../environments/schema";
-import { lackedSecrets } from "../../../scripts/deploy/secrets";
+import { describeMissingSecrets } from "../../../scripts/deploy/secrets";
 import { connect } from "../../../scripts/systems/connect";
 import { RejectedToken } from "../../../scripts/systems/credentials";
 import { readSecretValue } from "../../../scripts/systems/secrets";
@@ -66,7 +66,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     const { status, output } = await secrets(using("gvfx"), ["check"], { VAULT_TOKEN });
     expect([status, /expired/.test(output), output.split("\n").length <= 3]).toEqual([2, true, true]);
     const connection = connect(using("gvfx"), { ...server.variables, VAULT_TOKEN });
-    expect(await lackedSecrets(connection, ["gvfx-api"])).toEqual([]);
+    expect(await describeMissingSecrets(connection, ["gvfx-api"])).toEqual([]);
     await expect(refuseVaultConflicts(connection)).rejects.toThrow(RejectedToken);
   });
 

@@ -1,9 +1,9 @@
 /** Runs the API double in-process, against an in-process exchange double and an in-memory store. */
 import { Exchange } from "../../../lab/doubles/exchange/app";
 import { ApiDouble } from "../../../lab/doubles/backend/api/app";
-import { Received } from "../../../lab/doubles/backend/api/received";
-import { Bingx } from "../../../lab/doubles/backend/bingx";
-import { backendSettings } from "../../../lab/doubles/backend/settings";
+import { RequestTracker } from "../../../lab/doubles/backend/api/request-tracker";
+import { BingxClient } from "../../../lab/doubles/backend/bingx";
+import { readBackendSettings } from "../../../lab/doubles/backend/settings";
 import { MemoryStore } from "./store-double";
 
 export const EXCHANGE_URL = "http://exchange.test:8080";
@@ -30,7 +30,7 @@ export interface ApiUnderTest {
 
 /** @param shared an exchange that several instances of the api use */
 export function startApi(env: Record<string, string | undefined> = {}, shared?: Exchange): ApiUnderTest {
-  const settings = backendSettings("api", {
+  const settings = readBackendSettings("api", {
     ...MINIMAL_ENV,
     API_TOKEN: "token",
     BINGX_API_KEY: "key",
@@ -44,7 +44,7 @@ export function startApi(env: Record<string, string | undefined> = {}, shared?: 
   const log: string[] = [];
   const fetcher = (async (input: string | URL | Request, init?: RequestInit) => {
     const request = new Request(input, init);
-    if (request.url.startsWith(EXCHANGE_URL)) return exchange.answer(request, "10.0.0.1", Date.now());
+    if (request.url.startsWith(EXCHANGE_URL)) return exchange.handle(request, "10.0.0.1", Date.now());
     if (request.url.endsWith("/training/run")) {
       trainings.push((await request.json()) as Record<string, unknown>);
       return Response.json({ artifact_base64: "AAAA", artifact_checksum: "c", algorithm_label: "double" });
@@ -58,7 +58,7 @@ export function startApi(env: Record<string, string | undefined> = {}, shared?: 
     log,
     uptimeMs: 0,
     async call(method, path, { body, headers = {} } = {}) {
-      const response = await api.answer(
+      const response = await api.handle(
         new Request(`http://api.test${path}`, {
           method,
           headers: { authorization: "Bearer token", ...headers },
@@ -79,8 +79,8 @@ export function startApi(env: Record<string, string | undefined> = {}, shared?: 
     settings,
     instance,
     store,
-    bingx: new Bingx(settings.exchange, fetcher),
-    received: new Received(settings.exchange.baseUrl, instance, fetcher),
+    bingx: new BingxClient(settings.exchange, fetcher),
+    received: new RequestTracker(settings.exchange.baseUrl, instance, fetcher),
     now: Date.now,
     uptimeMs: () => under.uptimeMs,
     fetcher,

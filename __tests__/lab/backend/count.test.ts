@@ -1,14 +1,14 @@
 /** Tests the counting of overlapping workers, duplicates and gaps. */
 import fc from "../../properties";
 import {
-  duplicateRows,
-  duplicateRuns,
-  gaps,
-  missingCandles,
-  missingTrades,
-  overlaps,
+  findDuplicateRows,
+  findDuplicateRuns,
+  findGaps,
+  countMissingCandles,
+  countMissingTrades,
+  findOverlaps,
   type IngestionRun,
-} from "../../../lab/doubles/backend/count";
+} from "../../../lab/doubles/backend/ingestion-faults";
 
 const T0 = Date.parse("2026-01-01T00:00:00.000Z");
 const at = (seconds: number): string => new Date(T0 + seconds * 1000).toISOString();
@@ -25,20 +25,20 @@ const run = (instance: string, from: number, to: number | null, more: Partial<In
 
 test("one worker whose runs follow each other: nothing to count", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("a", 20, null, { last_tick_at: at(25) })];
-  expect([overlaps(runs), duplicateRuns(runs), gaps(runs, 1)]).toEqual([[], [], []]);
+  expect([findOverlaps(runs), findDuplicateRuns(runs), findGaps(runs, 1)]).toEqual([[], [], []]);
 });
 
 test("two concurrent workers: one overlap that spans all the affected runs, and duplicates", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("b", 7, 17), run("b", 17, 30)];
-  expect(overlaps(runs)).toEqual([
+  expect(findOverlaps(runs)).toEqual([
     { series: "bingx/-/ticker/all pairs", instances: ["a", "b"], from: at(7), to: at(20), ms: 13_000 },
   ]);
-  expect(duplicateRuns(runs)).toHaveLength(3);
+  expect(findDuplicateRuns(runs)).toHaveLength(3);
 });
 
 test("each feed, source and pair is a separate series", () => {
   expect(
-    overlaps([
+    findOverlaps([
       run("a", 0, 10),
       run("b", 5, 15, { feed: "trades" }),
       run("b", 5, 15, { source_id: "manual" }),
@@ -52,25 +52,25 @@ test("a killed worker's run ends at its last progress, even if a later end was w
   const ended = { ...killed, status: "failed", finished_at: at(1800), error_summary: "timeout" };
   for (const left of [killed, ended]) {
     const runs = [left, run("b", 30, 40)];
-    expect(overlaps(runs)).toEqual([]);
-    expect(gaps(runs, 1_000)).toEqual([
+    expect(findOverlaps(runs)).toEqual([]);
+    expect(findGaps(runs, 1_000)).toEqual([
       { series: "bingx/-/ticker/all pairs", from: at(4), to: at(30), ms: 26_000, where: "between" },
     ]);
-    expect(gaps(runs, 26_000)).toEqual([]);
+    expect(findGaps(runs, 26_000)).toEqual([]);
   }
 });
 
 test("a pause inside a run is a gap as well", () => {
-  expect(gaps([run("a", 0, 10, { max_pause_ms: 3_000 })], 2_000)).toMatchObject([{ ms: 3_000, where: "inside" }]);
+  expect(findGaps([run("a", 0, 10, { max_pause_ms: 3_000 })], 2_000)).toMatchObject([{ ms: 3_000, where: "inside" }]);
 });
 
 test("runs that begin at the same instant are duplicates, even with zero duration", () => {
-  expect(duplicateRuns([run("a", 0, null), run("b", 0, null)])).toHaveLength(1);
+  expect(findDuplicateRuns([run("a", 0, null), run("b", 0, null)])).toHaveLength(1);
 });
 
 test("counts duplicate rows, and missing trades and candles", () => {
   expect(
-    duplicateRows(
+    findDuplicateRows(
       [
         { pair: "A", captured_at: "1" },
         { pair: "A", captured_at: "1" },
@@ -80,7 +80,7 @@ test("counts duplicate rows, and missing trades and candles", () => {
     ),
   ).toEqual([{ key: "A 1", count: 2 }]);
   expect(
-    missingTrades([
+    countMissingTrades([
       { pair: "A", trade_id: "5" },
       { pair: "A", trade_id: "8" },
       { pair: "A", trade_id: "8" },
@@ -88,7 +88,7 @@ test("counts duplicate rows, and missing trades and candles", () => {
     ]),
   ).toEqual({ A: 2, B: 0 });
   expect(
-    missingCandles(
+    countMissingCandles(
       [0, 60, 180].map((s) => ({ pair: "A", open_time: at(s) })),
       60_000,
     ),
@@ -123,13 +123,13 @@ test("overlaps and gaps match a second-by-second scan", () => {
         ["a", "c"],
         ["b", "c"],
       ]) {
-        const found = overlaps(runs).filter(({ instances }) => instances.join() === pair.join());
+        const found = findOverlaps(runs).filter(({ instances }) => instances.join() === pair.join());
         const covered = seconds.filter((_, s) => found.some(({ from, to }) => from <= at(s) && to > at(s))).length;
         expect(covered).toBe(seconds.filter((who) => pair.every((one) => who.has(one))).length);
       }
       const busy = seconds.flatMap((who, s) => (who.size > 0 ? [s] : []));
       const idle = seconds.filter((who, s) => who.size === 0 && s > busy[0] && s < busy[busy.length - 1]).length;
-      expect(gaps(runs, 0).reduce((sum, { ms }) => sum + ms / 1000, 0)).toBe(idle);
+      expect(findGaps(runs, 0).reduce((sum, { ms }) => sum + ms / 1000, 0)).toBe(idle);
     }),
   );
 });

@@ -1,5 +1,11 @@
 /** The doubles' images together: ingestion, orders, faults, as Nomad would run them. */
-import { duplicateRows, gaps, missingTrades, overlaps, type IngestionRun } from "../../../lab/doubles/backend/count";
+import {
+  findDuplicateRows,
+  findGaps,
+  countMissingTrades,
+  findOverlaps,
+  type IngestionRun,
+} from "../../../lab/doubles/backend/ingestion-faults";
 import { FEEDS, type Feed } from "../../../contracts/markets";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { buildLabImage, docker, Engine, imagesMissing } from "./engine";
@@ -146,11 +152,11 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     await eventually(60, async () => {
       const now = await runs();
       expect(new Set(now.map((run) => run.instance)).size).toBe(2);
-      expect(gaps(now, 4_000).filter(({ where }) => where === "between")).toHaveLength(7);
-      expect(overlaps(now)).toEqual([]);
+      expect(findGaps(now, 4_000).filter(({ where }) => where === "between")).toHaveLength(7);
+      expect(findOverlaps(now)).toEqual([]);
     });
     await eventually(40, async () => {
-      const missing = Object.values(missingTrades(await table<{ pair: string; trade_id: string }>(FEEDS.trades)));
+      const missing = Object.values(countMissingTrades(await table<{ pair: string; trade_id: string }>(FEEDS.trades)));
       expect(missing).toEqual(Array(9).fill(0));
     });
   }, 130_000);
@@ -158,11 +164,11 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
   test("two concurrent workers overlap in every feed, and order books are duplicated", async () => {
     await startWorker("worker-c");
     await eventually(60, async () => {
-      expect(new Set(overlaps(await runs()).map(({ series }) => series.split("/")[2]))).toEqual(
+      expect(new Set(findOverlaps(await runs()).map(({ series }) => series.split("/")[2]))).toEqual(
         new Set(Object.keys(FEEDS)),
       );
       expect(
-        duplicateRows(await table<{ pair: string; captured_at: string }>(FEEDS.orderbook), ["pair", "captured_at"])
+        findDuplicateRows(await table<{ pair: string; captured_at: string }>(FEEDS.orderbook), ["pair", "captured_at"])
           .length,
       ).toBeGreaterThan(0);
     });

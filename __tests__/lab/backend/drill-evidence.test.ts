@@ -2,10 +2,10 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SecondOrders } from "../../../lab/doubles/backend/jobs/second-orders";
-import { tickFile, tickFolder, TickLog } from "../../../lab/doubles/backend/jobs/tick-log";
-import { backendSettings, breaches } from "../../../lab/doubles/backend/settings";
-import { readTicks } from "../../../scripts/drill/analysis-ticks";
+import { PeriodicOrderPlacer } from "../../../lab/doubles/backend/jobs/periodic-orders";
+import { tickFileName, tickFolder, TickLog } from "../../../lab/doubles/backend/jobs/tick-log";
+import { readBackendSettings, findEnvViolations } from "../../../lab/doubles/backend/settings";
+import { parseTicks } from "../../../scripts/drill/analysis-ticks";
 import { MINIMAL_ENV } from "./api-double";
 
 describe("ticks", () => {
@@ -24,7 +24,7 @@ describe("ticks", () => {
       );
     const first = log();
     first.tick();
-    expect(readTicks(readFileSync(first.file, "utf8"))).toEqual({
+    expect(parseTicks(readFileSync(first.file, "utf8"))).toEqual({
       ticks: [{ seq: 0, at: 1_000.5, wall: 1_700_000_000_000, instance: "host/7/ab12" }],
       unreadable: [],
     });
@@ -34,7 +34,9 @@ describe("ticks", () => {
     second.tick();
     second.close();
     expect(
-      readTicks(readFileSync(join(folder, tickFile("gvfx-worker", "host/7/ab12")), "utf8")).ticks.map(({ at }) => at),
+      parseTicks(readFileSync(join(folder, tickFileName("gvfx-worker", "host/7/ab12")), "utf8")).ticks.map(
+        ({ at }) => at,
+      ),
     ).toEqual([1_000.5, 1_100.25]);
   });
 
@@ -69,7 +71,7 @@ describe("orders of the worker", () => {
       String(this.placed.push(clientOrderId));
   }
   const clock = { ms: 5_900 };
-  const orders = (market: Market, job = "gvfx-worker") => new SecondOrders(market, job, () => clock.ms);
+  const orders = (market: Market, job = "gvfx-worker") => new PeriodicOrderPlacer(market, job, () => clock.ms);
 
   test("one is placed for each new second, but none for the second in which the worker started", async () => {
     clock.ms = 5_900;
@@ -97,7 +99,9 @@ describe("orders of the worker", () => {
 });
 
 test("LAB_SINK=none turns the worker's sink off, and an unknown sink is refused", () => {
-  expect(backendSettings("worker", { ...MINIMAL_ENV, LAB_SINK: "none" }).sink).toBe("none");
-  expect(backendSettings("worker", MINIMAL_ENV).sink).toBe("convex");
-  expect(breaches("worker", { ...MINIMAL_ENV, LAB_SINK: "file" })).toEqual([expect.stringMatching(/^LAB_SINK /)]);
+  expect(readBackendSettings("worker", { ...MINIMAL_ENV, LAB_SINK: "none" }).sink).toBe("none");
+  expect(readBackendSettings("worker", MINIMAL_ENV).sink).toBe("convex");
+  expect(findEnvViolations("worker", { ...MINIMAL_ENV, LAB_SINK: "file" })).toEqual([
+    expect.stringMatching(/^LAB_SINK /),
+  ]);
 });

@@ -3,12 +3,18 @@
  * values.
  */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { backendSettings, breaches, instanceName } from "../../../lab/doubles/backend/settings";
-import { pairNamed, pairsBySymbol, pairsFrom, storedPairs, symbolOf } from "../../../lab/doubles/backend/pairs";
+import { readBackendSettings, findEnvViolations, createInstanceName } from "../../../lab/doubles/backend/settings";
+import {
+  findPair,
+  pairsBySymbol,
+  readPairsFromEnv,
+  storedPairs,
+  exchangeSymbol,
+} from "../../../lab/doubles/backend/pairs";
 import { MINIMAL_ENV } from "./api-double";
 
 test("all errors at once, each with its key, none with a value", () => {
-  const errors = breaches("worker", {
+  const errors = findEnvViolations("worker", {
     NODE_ENV: "production",
     BINGX_WS_URL: "hunter2",
     BINGX_WS_FLUSH_INTERVAL_MS: "soon",
@@ -33,7 +39,7 @@ test("all errors at once, each with its key, none with a value", () => {
 });
 
 test("redacting a value that occurs in the explanation does not hide the explanation", () => {
-  expect(breaches("api", { ...MINIMAL_ENV, PORT: "is" }).join()).toMatch(
+  expect(findEnvViolations("api", { ...MINIMAL_ENV, PORT: "is" }).join()).toMatch(
     /^PORT is set to something, which is not of kind int; use a whole number/,
   );
 });
@@ -46,13 +52,18 @@ test("the jobs' environment variables are sufficient", () => {
     ...MINIMAL_ENV,
   };
   expect(
-    breaches("api", { ...production, PORT: "8787", CORS_ORIGIN: "http://f:3000", OPS_READ_TIMEOUT_MS: "4000" }),
+    findEnvViolations("api", {
+      ...production,
+      PORT: "8787",
+      CORS_ORIGIN: "http://f:3000",
+      OPS_READ_TIMEOUT_MS: "4000",
+    }),
   ).toEqual([]);
-  expect(breaches("worker", { ...production, BINGX_WS_ENABLED: "true", METRICS_PORT: "9464" })).toEqual([]);
+  expect(findEnvViolations("worker", { ...production, BINGX_WS_ENABLED: "true", METRICS_PORT: "9464" })).toEqual([]);
 });
 
 test("keys that are absent have the app's defaults", () => {
-  expect(backendSettings("worker", MINIMAL_ENV)).toMatchObject({
+  expect(readBackendSettings("worker", MINIMAL_ENV)).toMatchObject({
     pairs: allPairs(DEFAULT_CATALOG),
     webSocket: { enabled: true, flushMs: 1000, depthLevel: 5 },
     metricsPort: 0,
@@ -60,7 +71,7 @@ test("keys that are absent have the app's defaults", () => {
     ingestIntervalMs: 100,
     fault: "none",
   });
-  expect(backendSettings("api", { ...MINIMAL_ENV, RL_SERVICE_TIMEOUT_MS: "1200000" })).toMatchObject({
+  expect(readBackendSettings("api", { ...MINIMAL_ENV, RL_SERVICE_TIMEOUT_MS: "1200000" })).toMatchObject({
     port: 8787,
     corsOrigin: "*",
     rlService: { timeoutMs: 1_200_000 },
@@ -69,24 +80,24 @@ test("keys that are absent have the app's defaults", () => {
 });
 
 test("pairs and symbols are the app's", () => {
-  expect(["Gold-USDT", "XAUTUSDT", "PAXGUSDT", "ALGO-USDT", "btcusdt"].map(symbolOf)).toEqual([
+  expect(["Gold-USDT", "XAUTUSDT", "PAXGUSDT", "ALGO-USDT", "btcusdt"].map(exchangeSymbol)).toEqual([
     "XAUT-USDT",
     "XAUT-USDT",
     "PAXG-USDT",
     "ALGO-USDT",
     "BTC-USDT",
   ]);
-  expect(pairsFrom({ MARKET_GOLD_PAIRS: "XAUTUSDT", MARKET_CRYPTO_PAIRS: "BTC-USDT, ETH-USDT" })).toEqual([
+  expect(readPairsFromEnv({ MARKET_GOLD_PAIRS: "XAUTUSDT", MARKET_CRYPTO_PAIRS: "BTC-USDT, ETH-USDT" })).toEqual([
     "XAUTUSDT",
     "BTC-USDT",
     "ETH-USDT",
   ]);
-  expect(pairNamed("btcusdt", ["ETH-USDT", "BTC-USDT"])).toBe("BTC-USDT");
-  expect(pairNamed("Gold-USDT", ["Gold-USDT", "XAUTUSDT"])).toBe("XAUTUSDT");
+  expect(findPair("btcusdt", ["ETH-USDT", "BTC-USDT"])).toBe("BTC-USDT");
+  expect(findPair("Gold-USDT", ["Gold-USDT", "XAUTUSDT"])).toBe("XAUTUSDT");
   expect(storedPairs(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"])).toEqual(["XAUTUSDT", "PAXGUSDT"]);
   expect(pairsBySymbol(["Gold-USDT", "XAUTUSDT"])).toEqual(new Map([["XAUT-USDT", ["Gold-USDT", "XAUTUSDT"]]]));
 });
 
 test("two processes of one container have different names", () => {
-  expect(new Set(Array.from({ length: 20 }, () => instanceName("host", 7))).size).toBeGreaterThan(1);
+  expect(new Set(Array.from({ length: 20 }, () => createInstanceName("host", 7))).size).toBeGreaterThan(1);
 });

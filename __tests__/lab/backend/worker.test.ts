@@ -1,18 +1,24 @@
 /** Tests the worker double's ingestion on a simulated clock. */
 import { FEED_NAMES } from "../../../contracts/markets";
-import { duplicateRows, duplicateRuns, gaps, overlaps, type IngestionRun } from "../../../lab/doubles/backend/count";
+import {
+  findDuplicateRows,
+  findDuplicateRuns,
+  findGaps,
+  findOverlaps,
+  type IngestionRun,
+} from "../../../lab/doubles/backend/ingestion-faults";
 import { Ingestion } from "../../../lab/doubles/backend/jobs/ingestion";
 import { metricsText } from "../../../lab/doubles/backend/jobs/metrics";
 import { RestCycle } from "../../../lab/doubles/backend/jobs/rest-cycle";
-import { dataTypes, StreamReader } from "../../../lab/doubles/backend/jobs/stream";
-import { Bingx } from "../../../lab/doubles/backend/bingx";
-import { backendSettings } from "../../../lab/doubles/backend/settings";
+import { subscriptionTopics, StreamReader } from "../../../lab/doubles/backend/jobs/stream";
+import { BingxClient } from "../../../lab/doubles/backend/bingx";
+import { readBackendSettings } from "../../../lab/doubles/backend/settings";
 import { Exchange } from "../../../lab/doubles/exchange/app";
-import { topicOf } from "../../../lab/doubles/exchange/stream";
+import { parseTopic } from "../../../lab/doubles/exchange/stream";
 import { MINIMAL_ENV } from "./api-double";
 import { MemoryStore } from "./store-double";
 
-const settings = backendSettings("worker", MINIMAL_ENV);
+const settings = readBackendSettings("worker", MINIMAL_ENV);
 const RUN_TIMEOUT_MS = 30 * 60_000;
 
 /** A worker with its clock, and the exchange's double for REST. */
@@ -30,9 +36,9 @@ class Worker {
   ) {
     const exchange = new Exchange(() => []);
     const fetcher = (async (input: string | URL | Request, init?: RequestInit) =>
-      exchange.answer(new Request(input, init), "worker", clock.now)) as typeof fetch;
+      exchange.handle(new Request(input, init), "worker", clock.now)) as typeof fetch;
     this.cycle = new RestCycle(
-      new Bingx(settings.exchange, fetcher),
+      new BingxClient(settings.exchange, fetcher),
       settings.pairs,
       settings.intervals,
       () => clock.now,
@@ -52,9 +58,9 @@ class Worker {
   async run(seconds: number): Promise<void> {
     for (let i = 0; i < seconds * 10; i++) {
       this.clock.now += 100;
-      if (this.ingestion.mayAsk || this.listens) {
+      if (this.ingestion.mayPoll || this.listens) {
         const { feed, rows } = await this.cycle.step();
-        this.ingestion.arrive(feed, rows);
+        this.ingestion.bufferRows(feed, rows);
       }
       this.ingestion.tick();
       if (i % 10 === 9) await this.ingestion.flush();
@@ -88,7 +94,7 @@ test("runs cover the time without gaps: one for each feed and ten seconds, with 
   expect(runs).toHaveLength(4 * FEED_NAMES.length);
   expect(runs.filter((run) => run.status === "running")).toHaveLength(FEED_NAMES.length);
   expect(new Set(runs.map((run) => run.instance))).toEqual(new Set(["a"]));
-  expect([overlaps(runs), duplicateRuns(runs), gaps(runs, 2_000)]).toEqual([[], [], []]);
+  expect([findOverlaps(runs), findDuplicateRuns(runs), findGaps(runs, 2_000)]).toEqual([[], [], []]);
 });
 
 test("a killed worker's runs block the next worker until they are ended; it then fetches the missed trades", async () => {
@@ -98,12 +104,12 @@ test("a killed worker's runs block the next worker until they are ended; it then
   clock.now += 26_000;
   const second = new Worker(store, "b", clock);
   await second.run(5);
-  expect([second.ingestion.mayAsk, second.ingestion.counts.ticks]).toEqual([false, 0]);
+  expect([second.ingestion.mayPoll, second.ingestion.counts.ticks]).toEqual([false, 0]);
   for (const run of store.table("ingestion_runs")) if (run.instance === "a") run.status = "failed";
   await second.run(12);
   const runs = runsOf(store);
-  expect(overlaps(runs)).toEqual([]);
-  const found = gaps(runs, 5_000).filter(({ where }) => where === "between");
+  expect(findOverlaps(runs)).toEqual([]);
+  const found = findGaps(runs, 5_000).filter(({ where }) => where === "between");
   expect(found).toHaveLength(FEED_NAMES.length);
   for (const { ms } of found) expect(Math.round(ms / 1_000)).toBe(26);
   const trades = store
@@ -123,11 +129,11 @@ test("a second worker starts no run beside the first one's, and the lab still se
     await first.run(1);
     await second.run(1);
   }
-  expect(overlaps(runsOf(store)).map(({ instances, series }) => [series.split("/")[2], instances])).toEqual(
+  expect(findOverlaps(runsOf(store)).map(({ instances, series }) => [series.split("/")[2], instances])).toEqual(
     expect.arrayContaining(FEED_NAMES.map((feed) => [feed, ["a", "b"]])),
   );
-  expect(duplicateRuns(runsOf(store).map((run) => ({ ...run, waiting: undefined })))).toEqual([]);
-  expect(duplicateRuns(runsOf(store)).length).toBeGreaterThan(0);
+  expect(findDuplicateRuns(runsOf(store).map((run) => ({ ...run, waiting: undefined })))).toEqual([]);
+  expect(findDuplicateRuns(runsOf(store)).length).toBeGreaterThan(0);
 });
 
 test("a worker whose run was stored, but whose response was lost, does not lock itself out", async () => {
@@ -140,7 +146,7 @@ test("a worker whose run was stored, but whose response was lost, does not lock 
   const worker = new Worker(store, "a", clockAt());
   await worker.run(5);
   expect(store.mutations[0]).toBe("ingestion_runs:startIfIdle");
-  expect([worker.ingestion.mayAsk, runsOf(store).length]).toEqual([true, FEED_NAMES.length]);
+  expect([worker.ingestion.mayPoll, runsOf(store).length]).toEqual([true, FEED_NAMES.length]);
 });
 
 test("a one-minute store outage loses no trade, and no order book is written twice", async () => {
@@ -160,7 +166,7 @@ test("a one-minute store outage loses no trade, and no order book is written twi
   expect(new Set(trades).size).toBe(Math.max(...trades) - Math.min(...trades) + 1);
   const books = store.table("bingx_orderbook_snapshots").map((row) => `${String(row.pair)} ${String(row.captured_at)}`);
   expect(new Set(books).size).toBe(books.length);
-  expect(gaps(runsOf(store), 2_000)).toEqual([]);
+  expect(findGaps(runsOf(store), 2_000)).toEqual([]);
 });
 
 test("the run fails with an error when the exchange returns nothing", async () => {
@@ -188,8 +194,8 @@ test("stream messages become rows for every pair of their symbol", () => {
   const reader = new StreamReader(settings.pairs, (pair) => (pair === "Gold-USDT" ? 4_000 : undefined));
   const now = Date.parse("2026-01-01T00:00:30.500Z");
   const arrived = Object.fromEntries(
-    dataTypes(["XAUTUSDT"], ["1m"], 5).map((dataType) => {
-      const { feed, rows } = reader.read(JSON.stringify(topicOf(dataType)!.message(now)))!;
+    subscriptionTopics(["XAUTUSDT"], ["1m"], 5).map((dataType) => {
+      const { feed, rows } = reader.read(JSON.stringify(parseTopic(dataType)!.message(now)))!;
       return [feed, rows.map((row) => row.pair)];
     }),
   );
@@ -216,15 +222,15 @@ test("two workers that listen to one stream write the very same order books, one
   const reader = new StreamReader(settings.pairs, () => 1);
   for (let i = 0; i < 30; i++) {
     clock.now += 100;
-    const { feed, rows } = reader.read(JSON.stringify(topicOf("BTC-USDT@depth5")!.message(clock.now)))!;
-    for (const worker of workers) worker.arrive(feed, rows);
+    const { feed, rows } = reader.read(JSON.stringify(parseTopic("BTC-USDT@depth5")!.message(clock.now)))!;
+    for (const worker of workers) worker.bufferRows(feed, rows);
     // Their flushes fall at different times.
     await workers[0].flush();
     if (i % 7 === 6) await workers[1].flush();
   }
   await workers[1].flush();
   const books = store.table("bingx_orderbook_snapshots") as { pair: string; captured_at: string }[];
-  const twice = duplicateRows(books, ["pair", "captured_at"]);
+  const twice = findDuplicateRows(books, ["pair", "captured_at"]);
   expect(twice.length).toBeGreaterThanOrEqual(3);
   expect(twice.map(({ count }) => count)).toEqual(Array(books.length / 2).fill(2));
 });

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { Breaker } from "../../../scripts/lab/break/breaker";
-import { Ledger } from "../../../scripts/lab/break/ledger";
+import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
+import { FaultLedger } from "../../../scripts/lab/break/ledger";
 import { Engine } from "../../../scripts/systems/docker";
 import type { Machine } from "../../../scripts/systems/lab/machines";
 import { request } from "../../../scripts/systems/http";
@@ -21,7 +21,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
   const names = ["server-1", "server-2", "witness"] as const;
   let folder: string;
   let machines: Machine[];
-  let breaker: Breaker;
+  let breaker: FaultInjector;
   const ports = new Map<string, string>();
 
   beforeAll(() => {
@@ -60,13 +60,13 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
         published: [],
       };
     });
-    breaker = new Breaker({
+    breaker = new FaultInjector({
       engine: new Engine(),
       machines,
       network: PREFIX,
       toolImage: IMAGE,
       jobs: undefined,
-      ledger: new Ledger(join(folder, "broken.json")),
+      ledger: new FaultLedger(join(folder, "broken.json")),
     });
   });
   afterAll(() => {
@@ -215,7 +215,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
   });
 
   test("a missing container is reported as missing", async () => {
-    const absent = new Breaker({
+    const absent = new FaultInjector({
       engine: new Engine(),
       machines: [{ ...machines[0], container: `${PREFIX}-none` }],
       network: PREFIX,

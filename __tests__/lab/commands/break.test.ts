@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Duration } from "../../../contracts/units";
-import { Breaker } from "../../../scripts/lab/break/breaker";
-import { Ledger } from "../../../scripts/lab/break/ledger";
-import { partitionScript, quorumScript, uncutScript } from "../../../scripts/lab/break/network";
-import { targetsOf } from "../../../scripts/lab/break/targets";
+import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
+import { FaultLedger } from "../../../scripts/lab/break/ledger";
+import { partitionScript, blockNomadPeersScript, removeChainScript } from "../../../scripts/lab/break/network";
+import { resolveFaultTargets } from "../../../scripts/lab/break/targets";
 import { breaker, engine, freshLab, ledger, machines, replaceEngine, restarted } from "./break-fixture";
 import { EngineDouble } from "./engine-double";
 
@@ -169,7 +169,7 @@ describe("the network", () => {
 
   test("with a tailnet, is partitioned below it for machines and on it for agents, and admits the operator in both cases", async () => {
     const operator = { tailnet: "100.127.0.81", container: "198.18.127.81" };
-    const onTailnet = new Breaker({
+    const onTailnet = new FaultInjector({
       engine,
       machines,
       network: "gvfx-lab",
@@ -213,7 +213,7 @@ describe("the network", () => {
       ["quorum", "server-2", "nomad-servers"],
       ["quorum", "witness", "nomad-servers"],
     ]);
-    const rules = quorumScript(network, ["100.127.0.12", "100.127.0.13"])
+    const rules = blockNomadPeersScript(network, ["100.127.0.12", "100.127.0.13"])
       .split("\n")
       .filter((line) => line.includes(" -A "));
     expect(rules).toHaveLength(16);
@@ -221,7 +221,7 @@ describe("the network", () => {
       expect(rule).toMatch(/-[sd] 100\.127\.0\.1[23] -p (tcp|udp) --[sd]port 4647:4648 -j DROP$/);
     await breaker().heal({ names: ["nomad-servers"] });
     expect(ledger.read()).toEqual([]);
-    expect(engine.calls.filter((call) => call.includes(uncutScript("GVFX-QUORUM")))).toHaveLength(3);
+    expect(engine.calls.filter((call) => call.includes(removeChainScript("GVFX-QUORUM")))).toHaveLength(3);
   });
 
   test("can be slowed only if the kernel supports it, and the error gives a fix", async () => {
@@ -273,13 +273,20 @@ describe("jobs", () => {
   });
 
   test("are not found before Nomad is deployed", async () => {
-    const before = new Breaker({ engine, machines, network: "gvfx-lab", toolImage: "x", jobs: undefined, ledger });
+    const before = new FaultInjector({
+      engine,
+      machines,
+      network: "gvfx-lab",
+      toolImage: "x",
+      jobs: undefined,
+      ledger,
+    });
     await expect(before.break("kill", ["gvfx-worker"])).rejects.toThrow(/ gvfx-worker .*: npm run lab$/);
   });
 });
 
 test("names that are given twice count once", () => {
-  expect(targetsOf(["consul", "consul-1", "gvfx-api", "api"], machines).map(({ name }) => name)).toEqual([
+  expect(resolveFaultTargets(["consul", "consul-1", "gvfx-api", "api"], machines).map(({ name }) => name)).toEqual([
     "consul-1",
     "consul-2",
     "consul-3",
@@ -295,7 +302,7 @@ describe("the ledger", () => {
       container: `c-${n}`,
       since: new Date().toISOString(),
     });
-    await Promise.all(Array.from({ length: 20 }, (_, n) => new Ledger(ledger.file).add([entry(n)])));
+    await Promise.all(Array.from({ length: 20 }, (_, n) => new FaultLedger(ledger.file).add([entry(n)])));
     expect(ledger.read()).toHaveLength(20);
   });
 

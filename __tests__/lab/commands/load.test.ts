@@ -8,12 +8,12 @@ import { loadEnvironment } from "../../../environments/load";
 import { registerLoad } from "../../../scripts/lab/load/command";
 import { Duration } from "../../../contracts/units";
 import { parseRatio } from "../../../scripts/command/options";
-import { isDue, startLoad } from "../../../scripts/lab/load/generator";
-import { LATE_MS, Tally, textResult, type Outcome } from "../../../scripts/lab/load/tally";
+import { isInShare, startLoad } from "../../../scripts/lab/load/generator";
+import { LATE_MS, RequestTally, formatLoadResult, type RequestOutcome } from "../../../scripts/lab/load/tally";
 import { percentile } from "../../../scripts/command/collections";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
 
-const outcome = (n: number, more: Partial<Outcome> = {}): Outcome => ({
+const outcome = (n: number, more: Partial<RequestOutcome> = {}): RequestOutcome => ({
   id: `r-${n}`,
   method: "GET",
   dueMs: n * 5,
@@ -33,7 +33,7 @@ describe("counting", () => {
           }),
         ),
         (made) => {
-          const tally = new Tally("r", 200);
+          const tally = new RequestTally("r", 200);
           made.forEach(({ method, kind }, n) =>
             tally.add(outcome(n, { method, ...(kind ? { failure: { kind, detail: "x" } } : {}) })),
           );
@@ -49,20 +49,20 @@ describe("counting", () => {
   });
 
   test("latency is counted from when a request was due, so a late sender hides nothing", () => {
-    const tally = new Tally("r", 200);
+    const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { sentMs: 500, endMs: 510 }));
     expect(tally.result(1)).toMatchObject({ late: 1, latency: { p50: 510, max: 510 } });
   });
 
   test("a request is late only when it exceeds the limit", () => {
-    const tally = new Tally("r", 200);
+    const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { dueMs: 0, sentMs: LATE_MS }));
     tally.add(outcome(1, { dueMs: 0, sentMs: LATE_MS + 1 }));
     expect(tally.result(1).late).toBe(1);
   });
 
   test("failures are listed by when they were due, the first ones only", () => {
-    const tally = new Tally("r", 200);
+    const tally = new RequestTally("r", 200);
     for (let n = 29; n >= 0; n--) tally.add(outcome(n, { failure: { kind: "status", detail: "503 none" } }));
     const result = tally.result(1);
     expect(result.firstFailures).toHaveLength(20);
@@ -73,7 +73,7 @@ describe("counting", () => {
       kind: "status",
       detail: "503 none",
     });
-    expect(textResult(result)).toMatch(/ 10 more$/);
+    expect(formatLoadResult(result)).toMatch(/ 10 more$/);
   });
 
   test("percentiles are measured values", () => {
@@ -83,14 +83,14 @@ describe("counting", () => {
   });
 
   test("without a successful response there is no latency", () => {
-    const tally = new Tally("r", 200);
+    const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { failure: { kind: "timeout", detail: "x" } }));
     expect(tally.result(1).latency).toBeUndefined();
-    expect(textResult(tally.result(1))).toMatch(/^ {2}latency\D*$/m);
+    expect(formatLoadResult(tally.result(1))).toMatch(/^ {2}latency\D*$/m);
   });
 
   test("a share is spread evenly", () => {
-    const writes = Array.from({ length: 1_000 }, (_, n) => isDue(n, 0.3));
+    const writes = Array.from({ length: 1_000 }, (_, n) => isInShare(n, 0.3));
     expect(writes.filter(Boolean)).toHaveLength(300);
     for (let n = 0; n + 10 <= 1_000; n += 10) expect(writes.slice(n, n + 10).filter(Boolean)).toHaveLength(3);
     expect([parseRatio("30%"), parseRatio("0.3"), parseRatio("0")]).toEqual([0.3, 0.3, 0]);
@@ -200,7 +200,7 @@ describe("against a server", () => {
   test("a signal ends the load, and requests in flight are counted", async () => {
     answer = (_request, response) => void setTimeout(() => response.end(), 50);
     const stop = new AbortController();
-    const { done, soFar } = startLoad({ url, rate: 100, signal: stop.signal });
+    const { done, currentResult: soFar } = startLoad({ url, rate: 100, signal: stop.signal });
     while (soFar().sent < 5) await new Promise((resolve) => setTimeout(resolve, 10));
     stop.abort();
     const result = await done;

@@ -8,7 +8,7 @@ import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { LabAccess } from "../../../scripts/systems/lab/credentials";
 import { Engine, EngineError } from "../../../scripts/systems/docker";
-import { execArguments, registerExec } from "../../../scripts/lab/exec";
+import { dockerExecArguments, registerExec } from "../../../scripts/lab/exec";
 import { registerLogs, writeLogs } from "../../../scripts/lab/logs";
 import { registerOpen } from "../../../scripts/lab/open";
 import { labMachines } from "../../../scripts/systems/lab/machines";
@@ -199,7 +199,7 @@ describe("logs", () => {
 describe("exec", () => {
   const allocations = [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")];
   const args = (name: string, choice: object = {}) =>
-    execArguments(name, ["ls", "-l"], { terminal: false, ...choice }, machines, allocations).join(" ");
+    dockerExecArguments(name, ["ls", "-l"], { terminal: false, ...choice }, machines, allocations).join(" ");
 
   test("goes into a machine, or through its node into a job's container", () => {
     expect(args("device")).toBe("exec -i gvfx-lab-device ls -l");

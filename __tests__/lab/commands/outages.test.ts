@@ -6,8 +6,14 @@ import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { LoadResult } from "../../../scripts/lab/load/tally";
 import { registerOutages } from "../../../scripts/lab/outages/command";
-import { outageTable, passed, runOutage, type Outage, type OutageSources } from "../../../scripts/lab/outages/outage";
-import { goMilliseconds, lastTemplateRetry } from "../../../scripts/lab/outages/templates";
+import {
+  formatOutageTable,
+  hasOutagePassed,
+  runOutage,
+  type Outage,
+  type OutageOperations,
+} from "../../../scripts/lab/outages/outage";
+import { parseGoDurationMs, lastTemplateRetry } from "../../../scripts/lab/outages/template-retries";
 import type { LabStatus } from "../../../scripts/lab/status/report";
 
 const env = loadEnvironment("lab");
@@ -26,7 +32,7 @@ const load: LoadResult = {
 };
 
 /** A lab double whose time passes only during a wait. Times are in seconds since its start. */
-class LabDouble implements OutageSources {
+class LabDouble implements OutageOperations {
   seconds = 0;
   readonly events: string[] = [];
   readonly lines: string[] = [];
@@ -51,11 +57,11 @@ class LabDouble implements OutageSources {
   readonly lastTemplateRetry = async () => (this.retryUntil === undefined ? undefined : this.retryUntil * 1_000);
   readonly traffic = (signal: AbortSignal) =>
     new Promise<LoadResult[]>((done) => signal.addEventListener("abort", () => done([load, load])));
-  readonly takeAway = async (outage: Outage) => {
+  readonly startOutage = async (outage: Outage) => {
     this.away = true;
     this.events.push(`away ${outage} ${this.seconds}`);
   };
-  readonly bringBack = async (outage: Outage) => {
+  readonly endOutage = async (outage: Outage) => {
     this.away = false;
     this.events.push(`back ${outage} ${this.seconds}`);
   };
@@ -73,7 +79,7 @@ test("passes when nothing restarted and the lab is healthy afterwards, and repor
     secondsUntilWell: 0,
     problems: [],
   });
-  expect(passed(result)).toBe(true);
+  expect(hasOutagePassed(result)).toBe(true);
 });
 
 test("a restarted task is reported with the time, and the outage continues", async () => {
@@ -82,13 +88,13 @@ test("a restarted task is reported with the time, and the outage continues", asy
   const result = await runOutage("openbao", Duration.minutes(10), lab);
   expect(result.restarted).toEqual([{ task: "gvfx-worker on server-2: worker", afterSeconds: 300 }]);
   expect(lab.events.at(-1)).toBe("back openbao 600");
-  expect(passed(result)).toBe(false);
+  expect(hasOutagePassed(result)).toBe(false);
 });
 
 test("a task that restarts only after the heal counts too", async () => {
   const lab = new LabDouble();
   lab.restartsAt = 605;
-  expect(passed(await runOutage("openbao", Duration.minutes(10), lab))).toBe(false);
+  expect(hasOutagePassed(await runOutage("openbao", Duration.minutes(10), lab))).toBe(false);
 });
 
 test("the lab must stay healthy: a relapse restarts the clock", async () => {
@@ -102,7 +108,7 @@ test("templates that wait for another attempt are not rendered yet", async () =>
   lab.retryUntil = 650;
   const result = await runOutage("openbao", Duration.minutes(10), lab);
   expect(result.secondsUntilWell).toBe(50);
-  expect(passed(result)).toBe(true);
+  expect(hasOutagePassed(result)).toBe(true);
 });
 
 test("a lab that is not healthy within three minutes fails, and its problems are listed", async () => {
@@ -110,8 +116,8 @@ test("a lab that is not healthy within three minutes fails, and its problems are
   lab.well = (seconds) => seconds === 0;
   const result = await runOutage("consul", Duration.minutes(1), lab);
   expect(result).toMatchObject({ secondsUntilWell: undefined, problems: ["gvfx-api: 1 of 2 healthy"] });
-  expect(passed(result)).toBe(false);
-  expect(outageTable([result])).toContain("| consul | 1.0 | 0 of 2 | 2 of 20 | not within 180 |");
+  expect(hasOutagePassed(result)).toBe(false);
+  expect(formatOutageTable([result])).toContain("| consul | 1.0 | 0 of 2 | 2 of 20 | not within 180 |");
 });
 
 test("a lab that is unhealthy beforehand is left alone", async () => {
@@ -136,7 +142,7 @@ test("a stopped service is restored after a failure or an operator's interrupt",
     stop.signal,
   );
   expect(interrupted.events).toEqual(["away consul 0", "back consul 1"]);
-  expect(passed(result)).toBe(false);
+  expect(hasOutagePassed(result)).toBe(false);
 });
 
 describe("templates", () => {
@@ -156,13 +162,13 @@ describe("templates", () => {
     expect(lastTemplateRetry(["", "something else"])).toBeUndefined();
   });
   test("durations are read as Go prints them", () => {
-    expect(["1m0s", "250ms", "1.5s", "1h2m3s"].map(goMilliseconds)).toEqual([60_000, 250, 1_500, 3_723_000]);
+    expect(["1m0s", "250ms", "1.5s", "1h2m3s"].map(parseGoDurationMs)).toEqual([60_000, 250, 1_500, 3_723_000]);
   });
 });
 
 describe("the command", () => {
   afterEach(() => void (process.exitCode = undefined));
-  const run = async (lab: OutageSources, ...args: string[]) => {
+  const run = async (lab: OutageOperations, ...args: string[]) => {
     const lines: string[] = [];
     const root = declareExitCodes(new Command("lab"), { onError: 1 });
     registerOutages(root, () => env, {

@@ -3,14 +3,14 @@ import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
-import type { Broken } from "../../../scripts/lab/break/ledger";
+import type { FaultRecord } from "../../../scripts/lab/break/ledger";
 import { registerStatus } from "../../../scripts/lab/status/command";
 import type { NomadAllocation, NomadJob } from "../../../scripts/systems/nomad/client";
 import { jobStatus } from "../../../scripts/health/status/report";
-import { labStatus, type LabSeen } from "../../../scripts/lab/status/report";
-import { leaseCommands } from "../../../scripts/worker/lease-access";
+import { deriveLabStatus, type LabObservation } from "../../../scripts/lab/status/report";
+import { leaseCommandHints } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
-import type { LeaseSeen } from "../../../scripts/worker/read-lease";
+import type { LeaseObservation } from "../../../scripts/worker/read-lease";
 import { parseAllocationId } from "../../../scripts/systems/consul/client";
 
 const env = loadEnvironment("lab");
@@ -39,7 +39,7 @@ const job = (more: Partial<NomadJob> = {}): NomadJob => ({
 });
 
 /** Returns a lease that Nomad's worker holds, with the overrides in `more`. */
-const lease = (more: Partial<LeaseSeen> = {}): LabSeen["lease"] => ({
+const lease = (more: Partial<LeaseObservation> = {}): LabObservation["lease"] => ({
   value: assessLease(
     {
       names: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
@@ -49,7 +49,7 @@ const lease = (more: Partial<LeaseSeen> = {}): LabSeen["lease"] => ({
       workers: [worker("active", "5e551011-0000")],
       ...more,
     },
-    leaseCommands(env),
+    leaseCommandHints(env),
   ),
 });
 const worker = (phase: string, session: string | null) => ({
@@ -69,7 +69,7 @@ const worker = (phase: string, session: string | null) => ({
 });
 const FREE = { session: undefined, who: undefined, index: 22 };
 
-const well: LabSeen = {
+const well: LabObservation = {
   machines: ["server-1", "consul-1", "openbao"].map((name) => ({
     name,
     address: "100.127.0.2",
@@ -100,12 +100,12 @@ const well: LabSeen = {
   lease: lease(),
   expected: { namespace: "gvfx", nomadServers: 2, nodes: ["server-1"], consulServers: 1, jobs: [] },
 };
-const problems = (change: Partial<LabSeen>) => labStatus({ ...well, ...change }).problems;
+const problems = (change: Partial<LabObservation>) => deriveLabStatus({ ...well, ...change }).problems;
 const nomadValue = "value" in well.nomad ? well.nomad.value : undefined;
-const nomad = (change: Partial<NonNullable<typeof nomadValue>>): Partial<LabSeen> => ({
+const nomad = (change: Partial<NonNullable<typeof nomadValue>>): Partial<LabObservation> => ({
   nomad: { value: { ...nomadValue!, ...change } },
 });
-const broken: Broken = {
+const broken: FaultRecord = {
   fault: "stop",
   name: "consul-1",
   group: "consul",
@@ -279,12 +279,12 @@ test("failing allocations are read from the ids by which Nomad registers service
 
 describe("the command", () => {
   afterEach(() => void (process.exitCode = undefined));
-  const run = async (seen: LabSeen, ...args: string[]) => {
+  const run = async (seen: LabObservation, ...args: string[]) => {
     const lines: string[] = [];
     const root = declareExitCodes(new Command("lab"), { onError: 1 });
     registerStatus(root, () => env, {
       write: (text) => void lines.push(text),
-      collect: async () => labStatus(seen),
+      collect: async () => deriveLabStatus(seen),
     });
     await parsed(root, ["status", ...args], (text) => void lines.push(text));
     return lines.join("\n");
@@ -299,7 +299,7 @@ describe("the command", () => {
   });
 
   const [server1, consul1, openbao] = well.machines;
-  test.each<[string, Partial<LabSeen>]>([
+  test.each<[string, Partial<LabObservation>]>([
     ["nothing is there", { machines: well.machines.map((machine) => ({ ...machine, state: "missing" })) }],
     [
       "something is amiss everywhere",

@@ -1,14 +1,14 @@
 import { connect } from "../../../scripts/systems/connect";
 import { loadEnvironment } from "../../../environments/load";
 import { Duration } from "../../../contracts/units";
-import { leaseAccess, leaseCommands } from "../../../scripts/worker/lease-access";
+import { leaseAccess, leaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { Side } from "../../../scripts/systems/sides";
-import { giveWorkerOnce } from "../../../scripts/lab/worker-owner";
+import { handOverWorkerOnce } from "../../../scripts/lab/worker-owner";
 import { problem } from "../../command/problem";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
 import { environment } from "../../jobs/worked-example";
 
-const commands = leaseCommands(loadEnvironment("lab"));
+const commands = leaseCommandHints(loadEnvironment("lab"));
 
 let consul: ConsulDouble;
 /** Number of times that legacy's unleased worker was stopped. */
@@ -27,7 +27,7 @@ function up(choice?: Side, looks = true): Promise<string> {
     connect(environment, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   let time = 0;
-  return giveWorkerOnce(sources, {
+  return handOverWorkerOnce(sources, {
     choice,
     stopLegacy: async () => void stopped++,
     commands,

@@ -1,4 +1,4 @@
-import { adminKey, isAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
+import { generateAdminKey, isAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
 import { polyval, seal, unseal } from "../../../lab/doubles/convex/admin/gcm-siv";
 
 const hex = (text: string) => Buffer.from(text, "hex");
@@ -72,7 +72,7 @@ describe("admin keys", () => {
   });
 
   test("a key is valid only for its own instance", () => {
-    const key = adminKey("tv-goldviewfx", secret);
+    const key = generateAdminKey("tv-goldviewfx", secret);
     expect(isAdminKey(key, "tv-goldviewfx", secret)).toBe(true);
     expect(isAdminKey(key, "other", secret)).toBe(false);
     expect(isAdminKey(key.replace("tv-goldviewfx", "other"), "other", secret)).toBe(true);
@@ -83,6 +83,6 @@ describe("admin keys", () => {
   });
 
   test("a key without an issue time is invalid", () => {
-    expect(isAdminKey(adminKey("tv-goldviewfx", secret, 0), "tv-goldviewfx", secret)).toBe(false);
+    expect(isAdminKey(generateAdminKey("tv-goldviewfx", secret, 0), "tv-goldviewfx", secret)).toBe(false);
   });
 });

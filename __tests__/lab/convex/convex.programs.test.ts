@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { lines, readDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
+import { splitLines, readDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
 import { Backend, describeWithContainers, docker, removeAll, startStores, until } from "./containers";
 
 // The image build, the two databases and the CLI have their own timeouts. Jest's must not expire first on a busy
@@ -16,7 +16,7 @@ async function snapshotOf(path: string): Promise<Record<string, string[]>> {
   for (const entry of await readDirectory(file)) {
     if (entry.path === "README.md") continue;
     content[entry.path] = [];
-    for await (const line of lines(readEntry(file, entry))) content[entry.path].push(line);
+    for await (const line of splitLines(readEntry(file, entry))) content[entry.path].push(line);
   }
   return content;
 }

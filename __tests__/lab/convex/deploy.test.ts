@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import { brotliCompressSync } from "node:zlib";
 import { Deployments, type PushedModule, type PushRequest } from "../../../lab/doubles/convex/deploy/deployments";
 import { EnvironmentVariables } from "../../../lab/doubles/convex/deploy/environment";
-import { declaredSchema, indexChange } from "../../../lab/doubles/convex/deploy/schema-text";
-import { Caller } from "../../../lab/doubles/convex/http/calls";
+import { parseSchemaSource, diffIndexes } from "../../../lab/doubles/convex/deploy/schema-parser";
+import { FunctionRunner } from "../../../lab/doubles/convex/http/calls";
 import { deployRoutes } from "../../../lab/doubles/convex/http/deploy";
 import type { DocumentStore } from "../../../lab/doubles/convex/store/store";
 import { MemoryFacts } from "./memory-facts";
@@ -44,7 +44,7 @@ function push(changes: Partial<PushRequest["appDefinition"]> = {}): PushRequest 
 
 describe("a schema's text", () => {
   test("yields its tables and indexes under the names that the CLI's bundler gives, without system ones", () => {
-    expect(declaredSchema(SCHEMA)).toEqual({
+    expect(parseSchemaSource(SCHEMA)).toEqual({
       tables: ["trades", "notes", "runs"],
       indexes: [
         { name: "trades.by_pair", fields: ["pair"] },
@@ -53,7 +53,7 @@ describe("a schema's text", () => {
       ],
       schemaValidation: true,
     });
-    expect(declaredSchema(SCHEMA.replace("strictTableNameTypes", "schemaValidation")).schemaValidation).toBe(false);
+    expect(parseSchemaSource(SCHEMA.replace("strictTableNameTypes", "schemaValidation")).schemaValidation).toBe(false);
   });
 
   test("an index with other fields is removed and added", () => {
@@ -62,7 +62,7 @@ describe("a schema's text", () => {
       { name: "t.b", fields: ["x"] },
       { name: "t.b", fields: ["y"] },
     ];
-    expect(indexChange([a, b], [a, changed])).toEqual({ added: [changed], removed: [b], identical: [a] });
+    expect(diffIndexes([a, b], [a, changed])).toEqual({ added: [changed], removed: [b], identical: [a] });
   });
 });
 
@@ -72,7 +72,7 @@ describe("deployments", () => {
     const deployments = new Deployments(facts);
     await deployments.load();
     const { id } = deployments.start(push());
-    expect([deployments.latest, deployments.has("data:query")]).toEqual([undefined, false]);
+    expect([deployments.latest, deployments.isDeployed("data:query")]).toEqual([undefined, false]);
     expect((await deployments.finish(id, "why")).before).toBeUndefined();
     expect(facts.made).toEqual(["trades", "notes", "runs"]);
 
@@ -88,11 +88,11 @@ describe("deployments", () => {
       { path: "data.js", environment: "isolate", sha256: sha256("export const data = 1;") },
       { path: "e2e.js", environment: "isolate", sha256: sha256("export const e2e = 1;", "map") },
     ]);
-    expect([restarted.has("data:query"), restarted.has("data.js:query"), restarted.has("storage:getFileUrl")]).toEqual([
-      true,
-      true,
-      false,
-    ]);
+    expect([
+      restarted.isDeployed("data:query"),
+      restarted.isDeployed("data.js:query"),
+      restarted.isDeployed("storage:getFileUrl"),
+    ]).toEqual([true, true, false]);
   });
 
   test("unchanged modules are kept by hash; a hash that is not deployed is refused", async () => {
@@ -117,7 +117,7 @@ describe("deployments", () => {
   test("where a deployment is required, functions exist only after it", async () => {
     const deployments = new Deployments(new MemoryFacts());
     const store = { query: async (run: (db: object) => Promise<unknown>) => run({}) } as unknown as DocumentStore;
-    const caller = new Caller(store, {} as never, (path) => deployments.has(path));
+    const caller = new FunctionRunner(store, {} as never, (path) => deployments.isDeployed(path));
     await expect(caller.call("e2e:ping", {})).rejects.toThrow(
       "Could not find public function for 'e2e:ping'. Did you forget to run `npx convex dev`",
     );

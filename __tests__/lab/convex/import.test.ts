@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
-import type { Objects } from "../../../lab/doubles/convex/objects/objects";
+import type { ObjectStore } from "../../../lab/doubles/convex/objects/object-store";
 import type { DocumentStore, StagedTable } from "../../../lab/doubles/convex/store/store";
-import { Faults, importFaultsFrom } from "../../../lab/doubles/convex/transfer/faults";
-import { Importer, type ImportMode } from "../../../lab/doubles/convex/transfer/import";
+import { ImportFaultInjector, parseImportFaults } from "../../../lab/doubles/convex/transfer/faults";
+import { Importer, type ImportMode } from "../../../lab/doubles/convex/transfer/importer";
 import { Snapshot } from "../../../lab/doubles/convex/transfer/snapshot";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import type { StoredDocument } from "../../../lab/doubles/convex/values/document";
@@ -56,8 +56,8 @@ function setUp({ faults = "", schema = [] as string[] } = {}) {
   };
   const importer = new Importer(
     tables as unknown as DocumentStore,
-    store as unknown as Objects,
-    new Faults(importFaultsFrom(faults), facts, (why) => exits.push(why)),
+    store as unknown as ObjectStore,
+    new ImportFaultInjector(parseImportFaults(faults), facts, (why) => exits.push(why)),
     () => schema,
   );
   const told: string[] = [];
@@ -170,8 +170,8 @@ describe("faults", () => {
     const facts = new MemoryFacts();
     const asked: boolean[] = [];
     for (const _start of [1, 2]) {
-      const faults = new Faults(importFaultsFrom("upload-part=2"), facts, () => undefined);
-      for (const part of [1, 2, 2]) asked.push(await faults.refusesPart(part));
+      const faults = new ImportFaultInjector(parseImportFaults("upload-part=2"), facts, () => undefined);
+      for (const part of [1, 2, 2]) asked.push(await faults.shouldRejectPart(part));
     }
     expect(asked).toEqual([false, true, false, false, false, false]);
   });
@@ -179,7 +179,7 @@ describe("faults", () => {
   test.each(["upload-part", "fail-after=0", "later=3", "pause-ms=1.5"])(
     "%s is refused with the expected format",
     (text) => {
-      expect(() => importFaultsFrom(text)).toThrow(/it must be a list of upload-part=<whole number from 1>/);
+      expect(() => parseImportFaults(text)).toThrow(/it must be a list of upload-part=<whole number from 1>/);
     },
   );
 });

@@ -1,12 +1,12 @@
 import fc from "../../properties";
-import { canonicalPlaces } from "../../../lab/doubles/convex/values/canonical";
-import { importedDocument } from "../../../lab/doubles/convex/values/document";
-import { readText, toText } from "../../../lab/doubles/convex/values/text";
+import { scanCanonicalDocument } from "../../../lab/doubles/convex/values/canonical";
+import { parseImportedDocument } from "../../../lab/doubles/convex/values/document";
+import { parseSnapshotText, toCanonicalText } from "../../../lab/doubles/convex/values/text";
 import type { Value } from "../../../lab/doubles/convex/values/value";
 
 const head = '"_creationTime":1712345678901.5,"_id":"k1"';
 const read = (members: string, notation?: "uniform" | "legacy") =>
-  importedDocument(`{${head},${members}}`, notation).text.slice(head.length + 2, -1);
+  parseImportedDocument(`{${head},${members}}`, notation).text.slice(head.length + 2, -1);
 
 test.each([
   ["spaces", ' "a" : [ 1 , 2.0 ]', '"a":[1,2.0]'],
@@ -36,7 +36,7 @@ test.each([
   ['"a":{"":null}'],
 ])("%s is kept verbatim", (members) => {
   expect(read(members)).toBe(members);
-  expect(canonicalPlaces(`{${head},${members}}`)).toBeDefined();
+  expect(scanCanonicalDocument(`{${head},${members}}`)).toBeDefined();
 });
 
 test.each([
@@ -52,9 +52,9 @@ test.each([
 });
 
 test("a creation time without a dot is refused, as is an id that is not a string", () => {
-  expect(() => importedDocument('{"_creationTime":1712345678901,"_id":"k1"}')).toThrow("InvalidCreationTimeError");
-  expect(() => importedDocument('{"_creationTime":1.5,"_id":7}')).toThrow("InvalidIdError");
-  expect(() => importedDocument("[1]")).toThrow("must be an object");
+  expect(() => parseImportedDocument('{"_creationTime":1712345678901,"_id":"k1"}')).toThrow("InvalidCreationTimeError");
+  expect(() => parseImportedDocument('{"_creationTime":1.5,"_id":7}')).toThrow("InvalidIdError");
+  expect(() => parseImportedDocument("[1]")).toThrow("must be an object");
 });
 
 test('without "uniform" in the generated schema every number becomes a float, and marked values are refused', () => {
@@ -69,7 +69,7 @@ test.each([
   "1-2345678901234567890",
   "9223372036854775808",
 ])("%s is not canonical, and the check reports that without throwing", (written) => {
-  expect(canonicalPlaces(`{${head},"v":${written}}`)).toBeUndefined();
+  expect(scanCanonicalDocument(`{${head},"v":${written}}`)).toBeUndefined();
 });
 
 /** Every kind of Convex value. */
@@ -94,10 +94,10 @@ const { value } = fc.letrec<{ value: Value }>((tie) => ({
 test("every value survives writing and reading, and what is written is canonical", () => {
   fc.assert(
     fc.property(value, (content) => {
-      const line = `{${head},"v":${toText(content)}}`;
-      expect(canonicalPlaces(line)).toBeDefined();
-      expect(importedDocument(line).text).toBe(line);
-      expect(toText(readText(line, "uniform"))).toBe(line);
+      const line = `{${head},"v":${toCanonicalText(content)}}`;
+      expect(scanCanonicalDocument(line)).toBeDefined();
+      expect(parseImportedDocument(line).text).toBe(line);
+      expect(toCanonicalText(parseSnapshotText(line, "uniform"))).toBe(line);
     }),
   );
 });
@@ -105,12 +105,12 @@ test("every value survives writing and reading, and what is written is canonical
 test("a line with one changed character counts as canonical only if it round-trips unchanged", () => {
   fc.assert(
     fc.property(value, fc.nat(), fc.constantFrom(...'0123456789.eE+-,:{}[]"\\ $u'), (content, at, character) => {
-      const line = `{${head},"v":${toText(content)}}`;
+      const line = `{${head},"v":${toCanonicalText(content)}}`;
       // Splits by code point, because decoded UTF-8 never contains lone surrogates.
       const characters = [...line];
       characters[at % characters.length] = character;
       const changed = characters.join("");
-      if (canonicalPlaces(changed)) expect(toText(readText(changed, "uniform"))).toBe(changed);
+      if (scanCanonicalDocument(changed)) expect(toCanonicalText(parseSnapshotText(changed, "uniform"))).toBe(changed);
     }),
     { numRuns: 500 },
   );

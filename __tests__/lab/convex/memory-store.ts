@@ -1,19 +1,24 @@
 /** Documents in memory, behind the interface that the double's functions write to. */
-import type { IndexRange, Writer } from "../../../lab/doubles/convex/store/documents";
-import { fieldsOf, newDocument, patched, type StoredDocument } from "../../../lab/doubles/convex/values/document";
+import type { IndexRange, DocumentWriter } from "../../../lab/doubles/convex/store/documents";
+import {
+  parseDocumentFields,
+  newDocument,
+  patchDocument,
+  type StoredDocument,
+} from "../../../lab/doubles/convex/values/document";
 import type { Fields, Value } from "../../../lab/doubles/convex/values/value";
-import { publicFunction } from "../../../lab/doubles/convex/functions/registry";
+import { findPublicFunction } from "../../../lab/doubles/convex/functions/registry";
 import { validateArguments } from "../../../lab/doubles/convex/functions/validate";
-import type { Files } from "../../../lab/doubles/convex/functions/definition";
+import type { FileStorage } from "../../../lab/doubles/convex/functions/definition";
 
-const noFiles: Files = {
+const noFiles: FileStorage = {
   store: async () => "stored",
   url: async (_db, storageId) => `http://files/${storageId}`,
   remove: async () => undefined,
   uploadUrl: () => "http://upload",
 };
 
-export class MemoryStore implements Writer {
+export class MemoryStore implements DocumentWriter {
   readonly tables = new Map<string, StoredDocument[]>();
 
   private of(table: string): StoredDocument[] {
@@ -23,7 +28,8 @@ export class MemoryStore implements Writer {
   }
 
   async range({ table, equal, by, order, limit }: IndexRange): Promise<StoredDocument[]> {
-    const field = (document: StoredDocument, name: string) => (fieldsOf(document)[name] ?? null) as string | null;
+    const field = (document: StoredDocument, name: string) =>
+      (parseDocumentFields(document)[name] ?? null) as string | null;
     const found = this.of(table)
       .filter((document) => equal.every(([name, value]) => field(document, name) === value))
       .filter((document) => by?.from === undefined || field(document, by.field)! >= by.from)
@@ -53,7 +59,7 @@ export class MemoryStore implements Writer {
     for (const { document, fields } of changes)
       this.tables.set(
         table,
-        this.of(table).map((present) => (present.id === document.id ? patched(document, fields) : present)),
+        this.of(table).map((present) => (present.id === document.id ? patchDocument(document, fields) : present)),
       );
   }
 
@@ -66,13 +72,13 @@ export class MemoryStore implements Writer {
 
   /** Runs a public function as the backend does, arguments checked. */
   async call(path: string, args: Fields = {}): Promise<Value> {
-    const found = publicFunction(path);
+    const found = findPublicFunction(path);
     validateArguments(args, found.args);
     if (found.kind === "action") return found.run(noFiles, args);
     return found.run(this, args, noFiles);
   }
 
   rows(table: string): Fields[] {
-    return this.of(table).map(fieldsOf);
+    return this.of(table).map(parseDocumentFields);
   }
 }

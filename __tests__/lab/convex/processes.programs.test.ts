@@ -1,7 +1,7 @@
 import { createWriteStream, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { lines, readDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
+import { splitLines, readDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import { describeWithBun, Process, PROJECT } from "./processes";
 
@@ -48,7 +48,7 @@ async function contentOf(path: string): Promise<Record<string, string[]>> {
   const content: Record<string, string[]> = {};
   for (const entry of await readDirectory(file)) {
     content[entry.path] = [];
-    for await (const line of lines(readEntry(file, entry))) content[entry.path].push(line);
+    for await (const line of splitLines(readEntry(file, entry))) content[entry.path].push(line);
   }
   return content;
 }

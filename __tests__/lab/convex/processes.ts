@@ -6,7 +6,7 @@ import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { accessSync, constants, mkdirSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { delimiter, join } from "node:path";
-import { adminKey } from "../../../lab/doubles/convex/admin/admin-key";
+import { generateAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
 
 const ROOT = join(__dirname, "../../..");
 /** The project in which the CLI runs. The CLI requires convex to be in its node_modules and its package.json. */
@@ -120,7 +120,7 @@ export class Process {
   }
 
   key(): string {
-    return adminKey(INSTANCE, Buffer.from(SECRET, "hex"));
+    return generateAdminKey(INSTANCE, Buffer.from(SECRET, "hex"));
   }
 
   async post(

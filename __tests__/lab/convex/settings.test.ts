@@ -1,4 +1,4 @@
-import { settingsFrom, uploadKey } from "../../../lab/doubles/convex/settings";
+import { readSettings, deriveUploadSigningKey } from "../../../lab/doubles/convex/settings";
 
 const secret = "ab".repeat(32);
 const base = { INSTANCE_NAME: "tv-goldviewfx", INSTANCE_SECRET: secret };
@@ -16,7 +16,7 @@ const s3 = {
 };
 
 test("the database has the instance's name with - replaced by _; the password stays encoded", () => {
-  const settings = settingsFrom({
+  const settings = readSettings({
     ...base,
     ...s3,
     POSTGRES_URL: "postgres://convex:p%40ss%2Fword@pg:5432",
@@ -36,7 +36,7 @@ test("the database has the instance's name with - replaced by _; the password st
 });
 
 test("uses TLS unless DO_NOT_REQUIRE_SSL is set, and 128 connections", () => {
-  expect(settingsFrom({ ...base, POSTGRES_URL: "postgres://a:b@c:1" }).postgres).toMatchObject({
+  expect(readSettings({ ...base, POSTGRES_URL: "postgres://a:b@c:1" }).postgres).toMatchObject({
     tls: true,
     maxConnections: 128,
   });
@@ -45,14 +45,14 @@ test("uses TLS unless DO_NOT_REQUIRE_SSL is set, and 128 connections", () => {
 test.each(Object.keys(s3).filter((key) => !["S3_ENDPOINT_URL", "AWS_S3_FORCE_PATH_STYLE"].includes(key)))(
   "without %s files fall back to local disk, and the note says why",
   (key) => {
-    const settings = settingsFrom({ ...base, ...s3, [key]: undefined, POSTGRES_URL: "postgres://a:b@c:1" });
+    const settings = readSettings({ ...base, ...s3, [key]: undefined, POSTGRES_URL: "postgres://a:b@c:1" });
     expect(settings.s3).toBeUndefined();
     expect(settings.notes).toEqual([expect.stringContaining(`${key} not set`)]);
   },
 );
 
 test("no POSTGRES_URL means documents on local disk", () => {
-  const settings = settingsFrom(base);
+  const settings = readSettings(base);
   expect(settings.postgres).toBeUndefined();
   expect(settings.notes).toContainEqual(expect.stringContaining("POSTGRES_URL not set"));
 });
@@ -72,11 +72,11 @@ test.each([
     "POSTGRES_MAX_CONNECTIONS",
   ],
 ])("refuses %s", (_what, change, message) => {
-  expect(() => settingsFrom({ ...base, ...change })).toThrow(message);
+  expect(() => readSettings({ ...base, ...change })).toThrow(message);
 });
 
 test("features that the real backend lacks are off by default", () => {
-  expect(settingsFrom(base)).toMatchObject({
+  expect(readSettings(base)).toMatchObject({
     needsDeploy: false,
     tableSummariesAfter: 0,
     importFaults: {},
@@ -84,7 +84,7 @@ test("features that the real backend lacks are off by default", () => {
     dataFolder: "/convex/data",
   });
   expect(
-    settingsFrom({
+    readSettings({
       ...base,
       DOUBLE_NEEDS_DEPLOY: "true",
       DOUBLE_TABLE_SUMMARIES_AFTER: "5",
@@ -94,7 +94,7 @@ test("features that the real backend lacks are off by default", () => {
 });
 
 test("the key for upload URLs is stable for an instance, and differs from its secret", () => {
-  const settings = settingsFrom(base);
-  expect(uploadKey(settings)).toEqual(uploadKey(settingsFrom(base)));
-  expect(uploadKey(settings).toString("hex")).not.toBe(secret);
+  const settings = readSettings(base);
+  expect(deriveUploadSigningKey(settings)).toEqual(deriveUploadSigningKey(readSettings(base)));
+  expect(deriveUploadSigningKey(settings).toString("hex")).not.toBe(secret);
 });

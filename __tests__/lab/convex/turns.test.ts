@@ -1,6 +1,6 @@
-import { Batches } from "../../../lab/doubles/convex/store/batches";
-import { Turns } from "../../../lab/doubles/convex/store/turns";
-import type { Writer } from "../../../lab/doubles/convex/store/documents";
+import { MutationBatcher } from "../../../lab/doubles/convex/store/mutation-batcher";
+import { TableLocks } from "../../../lab/doubles/convex/store/table-locks";
+import type { DocumentWriter } from "../../../lab/doubles/convex/store/documents";
 import { MemoryStore } from "./memory-store";
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
@@ -20,9 +20,9 @@ function step(log: string[], name: string) {
 describe("turns", () => {
   test("steps on one table run in sequence, and steps on different tables concurrently", async () => {
     const log: string[] = [];
-    const turns = new Turns();
+    const turns = new TableLocks();
     const [a, b, c] = ["a", "b", "c"].map((name) => step(log, name));
-    const all = [turns.inTurn(["t"], a.run), turns.inTurn(["t", "u"], b.run), turns.inTurn(["v"], c.run)];
+    const all = [turns.serialized(["t"], a.run), turns.serialized(["t", "u"], b.run), turns.serialized(["v"], c.run)];
     await settle();
     expect(log).toEqual(["c starts", "a starts"].sort());
     a.end();
@@ -35,9 +35,9 @@ describe("turns", () => {
 
   test("an exclusive step waits for running steps, and blocks later ones", async () => {
     const log: string[] = [];
-    const turns = new Turns();
+    const turns = new TableLocks();
     const [a, b, c] = ["a", "b", "c"].map((name) => step(log, name));
-    const all = [turns.shared(a.run), turns.alone(b.run), turns.shared(c.run)];
+    const all = [turns.shared(a.run), turns.exclusive(b.run), turns.shared(c.run)];
     await settle();
     expect(log).toEqual(["a starts"]);
     a.end();
@@ -51,9 +51,9 @@ describe("turns", () => {
   });
 
   test("a failure does not hold up the next", async () => {
-    const turns = new Turns();
-    const failed = turns.inTurn(["t"], () => Promise.reject(new Error("x")));
-    const next = turns.inTurn(["t"], async () => "done");
+    const turns = new TableLocks();
+    const failed = turns.serialized(["t"], () => Promise.reject(new Error("x")));
+    const next = turns.serialized(["t"], async () => "done");
     await expect(failed).rejects.toThrow("x");
     await expect(next).resolves.toBe("done");
   });
@@ -61,11 +61,11 @@ describe("turns", () => {
 
 describe("batches", () => {
   function batches(commit: () => void = () => undefined) {
-    const turns = new Turns();
+    const turns = new TableLocks();
     const counts = { transactions: 0 };
-    const made = new Batches(
-      (tables, run) => turns.inTurn(tables, run),
-      async <T>(run: (db: Writer) => Promise<T>) => {
+    const made = new MutationBatcher(
+      (tables, run) => turns.serialized(tables, run),
+      async <T>(run: (db: DocumentWriter) => Promise<T>) => {
         counts.transactions++;
         const result = await run(new MemoryStore());
         commit();

@@ -1,14 +1,14 @@
-import { importedDocument, newDocument, patched } from "../../../lab/doubles/convex/values/document";
+import { parseImportedDocument, newDocument, patchDocument } from "../../../lab/doubles/convex/values/document";
 import { compareValues } from "../../../lab/doubles/convex/values/order";
 import {
   decodeInt64,
   decodeWire,
-  encodeClean,
+  encodeCleanJson,
   encodeInt64,
   encodeWire,
   type Value,
 } from "../../../lab/doubles/convex/values/value";
-import { fromText, toText } from "../../../lab/doubles/convex/values/text";
+import { parseCanonicalText, toCanonicalText } from "../../../lab/doubles/convex/values/text";
 
 describe("the snapshot's text", () => {
   test.each<[Value, string]>([
@@ -31,22 +31,22 @@ describe("the snapshot's text", () => {
     [{ b: 1n, _id: "x", Z: null, a: 2n }, '{"Z":null,"_id":"x","a":2,"b":1}'],
     [new Uint8Array([1, 2]), '{"$bytes":"AQI="}'],
   ])("%p is written %s and read back the same", (value, text) => {
-    expect(toText(value)).toBe(text);
-    expect(fromText(text)).toEqual(value);
+    expect(toCanonicalText(value)).toBe(text);
+    expect(parseCanonicalText(text)).toEqual(value);
   });
 
   test("non-finite numbers have their own notation", () => {
-    expect(fromText(toText(Number.NaN))).toBeNaN();
-    expect(fromText(toText({ x: -Infinity }))).toEqual({ x: -Infinity });
+    expect(parseCanonicalText(toCanonicalText(Number.NaN))).toBeNaN();
+    expect(parseCanonicalText(toCanonicalText({ x: -Infinity }))).toEqual({ x: -Infinity });
   });
 
   test("a whole number inside a string is not an int64", () => {
-    expect(fromText('{"a":"x: 1, y","b":2.0}')).toEqual({ a: "x: 1, y", b: 2 });
+    expect(parseCanonicalText('{"a":"x: 1, y","b":2.0}')).toEqual({ a: "x: 1, y", b: 2 });
   });
 
   test("invalid JSON is reported with its location", () => {
-    expect(() => fromText('{"a":1,}')).toThrow("expected a string at character 7");
-    expect(() => fromText('{"a":1} x')).toThrow("expected the end");
+    expect(() => parseCanonicalText('{"a":1,}')).toThrow("expected a string at character 7");
+    expect(() => parseCanonicalText('{"a":1} x')).toThrow("expected the end");
   });
 });
 
@@ -55,26 +55,30 @@ describe("documents", () => {
     '{"_creationTime":1712345678901.123,"_id":"k1","big":9007199254740993,"count":5,"note":"a, é\\n","price":5.0,"rate":1e-7}';
 
   test("an imported line is kept verbatim", () => {
-    expect(importedDocument(line)).toEqual({ id: "k1", creationTime: 1712345678901.123, text: line });
+    expect(parseImportedDocument(line)).toEqual({ id: "k1", creationTime: 1712345678901.123, text: line });
   });
 
   test("a patch changes the named members only", () => {
-    expect(patched(importedDocument(line), { price: 6, note: undefined, more: 1n, _id: "no" }).text).toBe(
+    expect(patchDocument(parseImportedDocument(line), { price: 6, note: undefined, more: 1n, _id: "no" }).text).toBe(
       '{"_creationTime":1712345678901.123,"_id":"k1","big":9007199254740993,"count":5,"more":1,"price":6.0,"rate":1e-7}',
     );
   });
 
   test("a line without id or time gets them", () => {
-    const document = importedDocument('{"count":5}');
+    const document = parseImportedDocument('{"count":5}');
     expect(document.id).toMatch(/^[0-9a-z]{32}$/);
-    expect(fromText(document.text)).toEqual({ _id: document.id, _creationTime: document.creationTime, count: 5n });
+    expect(parseCanonicalText(document.text)).toEqual({
+      _id: document.id,
+      _creationTime: document.creationTime,
+      count: 5n,
+    });
   });
 
   test("new documents differ in id and time, and leave out what is undefined", () => {
     const [first, second] = [newDocument({ a: 1, b: undefined }), newDocument({ a: 1 })];
     expect(first.id).not.toBe(second.id);
     expect(second.creationTime).toBeGreaterThan(first.creationTime);
-    expect(Object.keys(fromText(first.text) as object)).toEqual(["_creationTime", "_id", "a"]);
+    expect(Object.keys(parseCanonicalText(first.text) as object)).toEqual(["_creationTime", "_id", "a"]);
   });
 });
 
@@ -94,7 +98,7 @@ describe("the wire format", () => {
   });
 
   test("clean JSON has digits for an int64 and base64 for bytes", () => {
-    expect(encodeClean({ i: 12n, b: new Uint8Array([1, 2]), l: [1] })).toEqual({ i: "12", b: "AQI=", l: [1] });
+    expect(encodeCleanJson({ i: 12n, b: new Uint8Array([1, 2]), l: [1] })).toEqual({ i: "12", b: "AQI=", l: [1] });
   });
 });
 

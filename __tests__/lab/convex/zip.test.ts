@@ -1,8 +1,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "./reference-crc";
-import { fileOf, filePath, tableOf } from "../../../lab/doubles/convex/transfer/layout";
-import { lines, readDirectory, readEntry, type Ranges } from "../../../lab/doubles/convex/transfer/zip-reader";
+import { fileIdFromPath, filePath, tableNameFromPath } from "../../../lab/doubles/convex/transfer/layout";
+import {
+  splitLines,
+  readDirectory,
+  readEntry,
+  type RandomAccessFile,
+} from "../../../lab/doubles/convex/transfer/zip-reader";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import { Crc32 } from "../../../lab/doubles/convex/transfer/crc32";
 
@@ -14,7 +19,10 @@ async function zipped(files: Record<string, Uint8Array[]>): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-const ranges = (file: Buffer): Ranges => ({ size: file.length, read: async (start, end) => file.subarray(start, end) });
+const ranges = (file: Buffer): RandomAccessFile => ({
+  size: file.length,
+  read: async (start, end) => file.subarray(start, end),
+});
 
 async function unzipped(file: Buffer): Promise<Record<string, string>> {
   const content: Record<string, string> = {};
@@ -117,17 +125,17 @@ test("lines that span chunks are reassembled, blank ones included", async () => 
     for (const byte of text) yield Buffer.from([byte]);
   }
   const found: string[] = [];
-  for await (const line of lines(chunks())) found.push(line);
+  for await (const line of splitLines(chunks())) found.push(line);
   expect(found).toEqual(['{"a":"é"}', "", '{"b":1}']);
 });
 
 test("paths of a snapshot", () => {
-  expect(tableOf("bingx_trades/documents.jsonl")).toBe("bingx_trades");
-  expect(tableOf("_storage/documents.jsonl")).toBeUndefined();
-  expect(tableOf("bingx_trades/generated_schema.jsonl")).toBeUndefined();
+  expect(tableNameFromPath("bingx_trades/documents.jsonl")).toBe("bingx_trades");
+  expect(tableNameFromPath("_storage/documents.jsonl")).toBeUndefined();
+  expect(tableNameFromPath("bingx_trades/generated_schema.jsonl")).toBeUndefined();
   expect(filePath("k1", "application/zip")).toBe("_storage/k1.zip");
   expect(filePath("k1", "x/unknown")).toBe("_storage/k1");
-  expect(fileOf("_storage/k1.zip")).toBe("k1");
-  expect(fileOf("_storage/k1")).toBe("k1");
-  expect(fileOf("_storage/documents.jsonl")).toBeUndefined();
+  expect(fileIdFromPath("_storage/k1.zip")).toBe("k1");
+  expect(fileIdFromPath("_storage/k1")).toBe("k1");
+  expect(fileIdFromPath("_storage/documents.jsonl")).toBeUndefined();
 });

@@ -3,7 +3,7 @@
  * given time.
  */
 import { Exchange } from "../../../lab/doubles/exchange/app";
-import { ConnectionRecord } from "../../../lab/doubles/exchange/connections";
+import { ConnectionLog } from "../../../lab/doubles/exchange/connections";
 import { parseRequest } from "../../../lab/doubles/exchange/stream";
 
 const tick = (instance: string, at: number) => ({ kind: "tick" as const, instance, job: "gvfx-worker", at });
@@ -20,30 +20,30 @@ test("a complete tick is parsed, and a partial one is not", () => {
 
 describe("record of connections", () => {
   test("heardAt uses the client's own timestamp, so data flushed after the client's death is no sign of life", () => {
-    const record = new ConnectionRecord();
-    record.opened(1, 1_000);
-    record.heard(1, tick("a", 1_500));
-    record.heard(1, tick("a", 1_400));
-    record.closed(1, 31_000);
-    expect(record.since(0)).toEqual([
+    const record = new ConnectionLog();
+    record.recordOpen(1, 1_000);
+    record.recordHeartbeat(1, tick("a", 1_500));
+    record.recordHeartbeat(1, tick("a", 1_400));
+    record.recordClose(1, 31_000);
+    expect(record.activeSince(0)).toEqual([
       { instance: "a", job: "gvfx-worker", openedAt: 1_000, heardAt: 1_500, closedAt: 31_000 },
     ]);
   });
 
   test("since omits connections that closed earlier, and keeps open ones", () => {
-    const record = new ConnectionRecord();
-    record.opened(1, 10);
-    record.closed(1, 20);
-    record.opened(2, 15);
-    expect(record.since(21).map(({ openedAt }) => openedAt)).toEqual([15]);
+    const record = new ConnectionLog();
+    record.recordOpen(1, 10);
+    record.recordClose(1, 20);
+    record.recordOpen(2, 15);
+    expect(record.activeSince(21).map(({ openedAt }) => openedAt)).toEqual([15]);
     record.reset();
-    expect(record.since(0).map(({ openedAt }) => openedAt)).toEqual([15]);
+    expect(record.activeSince(0).map(({ openedAt }) => openedAt)).toEqual([15]);
   });
 
   test("the oldest connections are dropped when there are too many", () => {
-    const record = new ConnectionRecord();
-    for (let i = 0; i < 5_010; i++) record.opened(i, i);
-    expect(record.since(0)).toHaveLength(5_000);
+    const record = new ConnectionLog();
+    for (let i = 0; i < 5_010; i++) record.recordOpen(i, i);
+    expect(record.activeSince(0)).toHaveLength(5_000);
   });
 });
 
@@ -54,7 +54,7 @@ test("lists orders since a timestamp with their senders; a duplicate counts even
     () => now,
   );
   const place = (id: string, agent: string) =>
-    exchange.answer(
+    exchange.handle(
       new Request(
         `http://exchange.test/openApi/swap/v2/trade/order?symbol=BTC-USDT&quantity=1&clientOrderId=${id}&timestamp=1&signature=s`,
         { method: "POST", headers: { "x-bx-apikey": "k", "user-agent": agent } },
@@ -67,7 +67,7 @@ test("lists orders since a timestamp with their senders; a duplicate counts even
   await place("b", "one");
   await place("a", "two");
   const report = (await (
-    await exchange.answer(new Request("http://exchange.test/lab/orders?since=150"), "", 0)
+    await exchange.handle(new Request("http://exchange.test/lab/orders?since=150"), "", 0)
   ).json()) as { orders: unknown[]; duplicates: unknown[] };
   expect(report.orders).toMatchObject([
     { clientOrderId: "b", at: 200, agent: "one" },
@@ -75,6 +75,6 @@ test("lists orders since a timestamp with their senders; a duplicate counts even
   ]);
   expect(report.duplicates).toMatchObject([{ clientOrderId: "a", count: 2 }]);
   expect(
-    await (await exchange.answer(new Request("http://exchange.test/lab/connections?since=0"), "", 0)).json(),
+    await (await exchange.handle(new Request("http://exchange.test/lab/connections?since=0"), "", 0)).json(),
   ).toMatchObject({ connections: [], record: [], now: 200 });
 });

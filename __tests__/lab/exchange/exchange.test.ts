@@ -2,18 +2,18 @@
 import fc from "../../properties";
 import { AlertSink } from "../../../lab/doubles/exchange/alerts";
 import { Exchange } from "../../../lab/doubles/exchange/app";
-import { IdCounts } from "../../../lab/doubles/exchange/counting";
+import { IdCounts } from "../../../lab/doubles/exchange/request-counts";
 import {
   candleAt,
-  candles,
+  candlesInRange,
   intervalMs,
   lastTradeId,
-  LISTED_AT,
+  HISTORY_START_MS,
   priceAt,
   SYMBOLS,
-  trade,
+  tradeById,
 } from "../../../lab/doubles/exchange/market";
-import { dueTimes, parseRequest, topicOf } from "../../../lab/doubles/exchange/stream";
+import { dueTimes, parseRequest, parseTopic } from "../../../lab/doubles/exchange/stream";
 
 const NOW = Date.parse("2026-01-01T12:34:56.789Z");
 const MINUTE = 60_000;
@@ -26,21 +26,21 @@ async function ask(
   options: { readonly headers?: Record<string, string>; readonly body?: string; readonly source?: string } = {},
 ): Promise<{ status: number; body: { code?: number; msg?: string; data?: unknown } }> {
   const { source = "10.0.0.9", ...init } = options;
-  const response = await exchange.answer(new Request(`http://exchange.test${path}`, { method, ...init }), source, NOW);
+  const response = await exchange.handle(new Request(`http://exchange.test${path}`, { method, ...init }), source, NOW);
   return { status: response.status, body: (await response.json()) as { code?: number } };
 }
 
 describe("market", () => {
   test("the history of candles and funding rates is finite", async () => {
     const month = 30 * 24 * 60 * MINUTE;
-    expect(candles("BTC-USDT", month, { limit: 500 }, NOW)[0].openTime).toBeGreaterThanOrEqual(LISTED_AT);
-    expect(candles("BTC-USDT", MINUTE, { to: LISTED_AT - 1, limit: 500 }, NOW)).toEqual([]);
+    expect(candlesInRange("BTC-USDT", month, { limit: 500 }, NOW)[0].openTime).toBeGreaterThanOrEqual(HISTORY_START_MS);
+    expect(candlesInRange("BTC-USDT", MINUTE, { to: HISTORY_START_MS - 1, limit: 500 }, NOW)).toEqual([]);
     expect(
       (
         await ask(
           new Exchange(() => []),
           "GET",
-          `/openApi/swap/v2/quote/fundingRate?symbol=BTC-USDT&startTime=1&endTime=${LISTED_AT - 1}`,
+          `/openApi/swap/v2/quote/fundingRate?symbol=BTC-USDT&startTime=1&endTime=${HISTORY_START_MS - 1}`,
         )
       ).body.data,
     ).toEqual([]);
@@ -49,7 +49,7 @@ describe("market", () => {
   test("candles are contiguous: each opens at the previous close, whenever they are requested", () => {
     fc.assert(
       fc.property(fc.constantFrom(...SYMBOLS), fc.integer({ min: 1, max: 100 }), (symbol, limit) => {
-        const rows = candles(symbol, MINUTE, { limit }, NOW);
+        const rows = candlesInRange(symbol, MINUTE, { limit }, NOW);
         expect(rows).toHaveLength(limit);
         expect(
           rows.slice(1).filter((row, i) => row.openTime !== rows[i].openTime + MINUTE || row.open !== rows[i].close),
@@ -63,7 +63,7 @@ describe("market", () => {
 
   test("a range, its bounds included; a start alone gives the oldest, an end alone the newest", () => {
     const opens = (range: { from?: number; to?: number; limit: number }) =>
-      candles("BTC-USDT", MINUTE, range, NOW).map((c) => c.openTime);
+      candlesInRange("BTC-USDT", MINUTE, range, NOW).map((c) => c.openTime);
     const base = Math.floor(NOW / MINUTE) * MINUTE - 60 * MINUTE;
     expect(opens({ from: base, to: base + 2 * MINUTE, limit: 500 })).toEqual([base, base + MINUTE, base + 2 * MINUTE]);
     expect(opens({ from: base, limit: 2 })).toEqual([base, base + MINUTE]);
@@ -90,7 +90,7 @@ describe("market", () => {
   test("trades are numbered without a gap", () => {
     const last = lastTradeId(NOW);
     expect(lastTradeId(NOW + 500)).toBe(last + 1);
-    expect(trade("BTC-USDT", last).at).toBeLessThanOrEqual(NOW);
+    expect(tradeById("BTC-USDT", last).at).toBeLessThanOrEqual(NOW);
   });
 
   test.each([
@@ -233,7 +233,7 @@ describe("stream", () => {
     "XRP-USDT@bookTicker",
     "XRP-USDT@lastPrice",
   ])("%s is a known topic, and its messages state their type", (dataType) => {
-    expect(topicOf(dataType)!.message(NOW)).toMatchObject({ code: 0, dataType });
+    expect(parseTopic(dataType)!.message(NOW)).toMatchObject({ code: 0, dataType });
   });
 
   test.each([
@@ -244,13 +244,13 @@ describe("stream", () => {
     "BTC-USDT@ticker@100ms",
     "BTC-USDT",
     "",
-  ])("%s is not a known topic", (dataType) => expect(topicOf(dataType)).toBeUndefined());
+  ])("%s is not a known topic", (dataType) => expect(parseTopic(dataType)).toBeUndefined());
 
   test("a late timer tick sends the newest state once, and every trade", () => {
     const late = NOW - (NOW % 500) + 1_600;
-    expect(dueTimes(topicOf("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 100)]);
-    expect(dueTimes(topicOf("BTC-USDT@trade")!, late - 1_600, late)).toHaveLength(3);
-    expect(dueTimes(topicOf("BTC-USDT@trade")!, late, late + 1)).toEqual([]);
+    expect(dueTimes(parseTopic("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 100)]);
+    expect(dueTimes(parseTopic("BTC-USDT@trade")!, late - 1_600, late)).toHaveLength(3);
+    expect(dueTimes(parseTopic("BTC-USDT@trade")!, late, late + 1)).toEqual([]);
   });
 
   test("requests of clients", () => {
@@ -268,7 +268,7 @@ describe("stream", () => {
 test("alerts and dead-man's signals are recorded with whether they had a token, but never the token itself", async () => {
   const sink = new AlertSink();
   const send = (method: string, path: string, init: RequestInit = {}) =>
-    sink.answer(new Request(`http://alerts.test${path}`, { method, ...init }), "10.0.0.3", NOW);
+    sink.handle(new Request(`http://alerts.test${path}`, { method, ...init }), "10.0.0.3", NOW);
   expect(
     (await send("POST", "/alerts", { headers: { authorization: "Bearer hunter2" }, body: '{"severity":"high"}' }))
       .status,

@@ -1,8 +1,8 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { runInNewContext } from "node:vm";
-import { answer } from "../../../lab/doubles/frontend/app";
-import { frontendSettings, type FrontendSettings } from "../../../lab/doubles/frontend/environment";
+import { handleRequest } from "../../../lab/doubles/frontend/app";
+import { readFrontendSettings, type FrontendSettings } from "../../../lab/doubles/frontend/environment";
 import { upstreamUrls } from "../../../lab/doubles/frontend/proxy";
 
 interface Seen {
@@ -30,7 +30,7 @@ beforeAll(async () => {
     });
   });
   await new Promise<void>((ready) => api.listen(0, "127.0.0.1", ready));
-  settings = frontendSettings({
+  settings = readFrontendSettings({
     API_BASE_URL: `http://127.0.0.1:${(api.address() as AddressInfo).port}`,
     API_TOKEN: "secret",
     NEXT_PUBLIC_MARKET_GOLD_PAIRS: "Gold-USDT,XAUTUSDT",
@@ -46,7 +46,7 @@ beforeEach(() => {
 });
 
 const ask = (path: string, init?: RequestInit): Promise<Response> =>
-  answer(new Request(`http://double:3000${path}`, init), settings);
+  handleRequest(new Request(`http://double:3000${path}`, init), settings);
 
 describe("pages of the frontend's double", () => {
   /** Runs the page's script on a double of the DOM. */
@@ -114,7 +114,7 @@ describe("proxy of the frontend's double", () => {
   });
 
   it("answers 504 when the API is silent for longer than its limit, and sends a write once", async () => {
-    const response = await answer(
+    const response = await handleRequest(
       new Request("http://double:3000/api/backend/silent", { method: "POST", body: "{}" }),
       { ...settings, proxyTimeoutMs: 2000 },
     );
@@ -127,7 +127,7 @@ describe("proxy of the frontend's double", () => {
   });
 
   it("answers 502 when nothing listens", async () => {
-    const response = await answer(new Request("http://double:3000/api/backend/health"), {
+    const response = await handleRequest(new Request("http://double:3000/api/backend/health"), {
       ...settings,
       apiBaseUrl: "http://127.0.0.1:9",
     });

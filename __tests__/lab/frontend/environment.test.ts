@@ -1,8 +1,8 @@
-import { contractBreaches, frontendSettings } from "../../../lab/doubles/frontend/environment";
+import { findContractViolations, readFrontendSettings } from "../../../lab/doubles/frontend/environment";
 
 describe("settings of the frontend's double", () => {
   it("has the app's defaults", () => {
-    expect(frontendSettings({})).toEqual({
+    expect(readFrontendSettings({})).toEqual({
       apiBaseUrl: undefined,
       apiToken: undefined,
       proxyTimeoutMs: 45_000,
@@ -12,14 +12,14 @@ describe("settings of the frontend's double", () => {
   });
 
   it("takes API_BASE_URL before NEXT_PUBLIC_API_BASE_URL, and the server's timeout key before the other", () => {
-    const settings = frontendSettings({
+    const settings = readFrontendSettings({
       NEXT_PUBLIC_API_BASE_URL: "http://b:1",
       API_BASE_URL: "http://a:1",
       API_PROXY_TIMEOUT_MS: "2",
       BACKEND_PROXY_TIMEOUT_MS: "1",
     });
     expect(settings).toMatchObject({ apiBaseUrl: "http://a:1", proxyTimeoutMs: 1 });
-    expect(frontendSettings({ NEXT_PUBLIC_API_BASE_URL: "http://b:1", API_PROXY_TIMEOUT_MS: "2" })).toMatchObject({
+    expect(readFrontendSettings({ NEXT_PUBLIC_API_BASE_URL: "http://b:1", API_PROXY_TIMEOUT_MS: "2" })).toMatchObject({
       apiBaseUrl: "http://b:1",
       proxyTimeoutMs: 2,
     });
@@ -27,13 +27,13 @@ describe("settings of the frontend's double", () => {
 
   it("refuses, all at once, a token that browsers would get and values that break the contract", () => {
     expect(() =>
-      frontendSettings({ NEXT_PUBLIC_API_TOKEN: "t", API_BASE_URL: "", BACKEND_PROXY_TIMEOUT_MS: "soon" }),
+      readFrontendSettings({ NEXT_PUBLIC_API_TOKEN: "t", API_BASE_URL: "", BACKEND_PROXY_TIMEOUT_MS: "soon" }),
     ).toThrow(/API_BASE_URL is ""[\s\S]*BACKEND_PROXY_TIMEOUT_MS is "soon"[\s\S]*NEXT_PUBLIC_API_TOKEN is forbidden/);
   });
 
   it("checks only the service's own keys", () => {
-    expect(contractBreaches("frontend", { CONVEX_URL: "nonsense", PATH: "" })).toEqual([]);
-    expect(contractBreaches("api", { TIMESCALE_URL: "postgres://a/b" })).toEqual([
+    expect(findContractViolations("frontend", { CONVEX_URL: "nonsense", PATH: "" })).toEqual([]);
+    expect(findContractViolations("api", { TIMESCALE_URL: "postgres://a/b" })).toEqual([
       expect.stringContaining("CONVEX_URL is required by api and missing"),
     ]);
   });

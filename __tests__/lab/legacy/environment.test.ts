@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { envFile, legacyEnvironment } from "../../../lab/doubles/legacy/environment";
+import { formatEnvFile, legacyEnvironment } from "../../../lab/doubles/legacy/environment";
 
 const SECRET = "ab".repeat(32);
 
@@ -88,7 +88,7 @@ describe("env files of the legacy host's double", () => {
 
   it("give bash exactly the values that were set", () => {
     const value = "a 'quoted' $HOME `id` \\ \"text\"";
-    expect(execFileSync("bash", ["-c", `${envFile({ KEY: value })}printf %s "$KEY"`], { encoding: "utf8" })).toBe(
+    expect(execFileSync("bash", ["-c", `${formatEnvFile({ KEY: value })}printf %s "$KEY"`], { encoding: "utf8" })).toBe(
       value,
     );
   });

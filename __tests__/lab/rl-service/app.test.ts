@@ -1,8 +1,8 @@
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { RL_SERVICE_WRITES } from "../../../contracts/http-writes";
-import { answer, type RlService } from "../../../lab/doubles/rl-service/app";
+import { handleRequest, type RlService } from "../../../lab/doubles/rl-service/app";
 import { RL_PATHS } from "../../../lab/doubles/rl-service/requests";
-import { rlServiceSettings } from "../../../lab/doubles/rl-service/settings";
+import { readRlServiceSettings } from "../../../lab/doubles/rl-service/settings";
 
 const PERIOD = { period_start: "2026-01-01T00:00:00Z", period_end: "2026-01-01T01:00:00Z" };
 const rows = (n: number): { close: number }[] => Array.from({ length: n }, (_, close) => ({ close }));
@@ -19,10 +19,10 @@ const candles = (...closes: number[]) =>
 function service(env: Record<string, string> = {}, uptimeMs = 60_000): RlService & { readonly slept: number[] } {
   const slept: number[] = [];
   return {
-    settings: rlServiceSettings({ RL_ENV: "production", ...env }),
+    settings: readRlServiceSettings({ RL_ENV: "production", ...env }),
     uptimeMs: () => uptimeMs,
     sleep: async (ms) => void slept.push(ms),
-    answered: new Map(),
+    responseCounts: new Map(),
     slept,
   };
 }
@@ -36,7 +36,7 @@ async function call(
     `http://rl:9101${path}`,
     body === undefined ? undefined : { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body) },
   );
-  const response = await answer(request, target);
+  const response = await handleRequest(request, target);
   return { status: response.status, body: (await response.json()) as Record<string, unknown> };
 }
 
@@ -207,7 +207,7 @@ describe("calls of the RL service's double", () => {
   it("are counted by path and status", async () => {
     const target = service();
     await call(target, "/training/run", {});
-    const text = await (await answer(new Request("http://rl:9101/metrics"), target)).text();
+    const text = await (await handleRequest(new Request("http://rl:9101/metrics"), target)).text();
     expect(text).toContain('rl_service_double_answers_total{path="/training/run",status="422"} 1');
   });
 });
@@ -215,7 +215,7 @@ describe("calls of the RL service's double", () => {
 describe("settings of the RL service's double", () => {
   it("refuse all contract violations at once", () => {
     expect(() =>
-      rlServiceSettings({ RL_SERVICE_PORT: "x", RL_HEALTH_REQUIRE_ML: "maybe", DOUBLE_LOAD_MS: "-1" }),
+      readRlServiceSettings({ RL_SERVICE_PORT: "x", RL_HEALTH_REQUIRE_ML: "maybe", DOUBLE_LOAD_MS: "-1" }),
     ).toThrow(/RL_SERVICE_PORT is "x"[\s\S]*RL_HEALTH_REQUIRE_ML is "maybe"[\s\S]*DOUBLE_LOAD_MS is "-1"/);
   });
 });

@@ -6,25 +6,25 @@ import { spawnSync } from "node:child_process";
 import { Duration } from "../../../contracts/units";
 import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
-import { foldChecks } from "../../../scripts/health/acceptance/result";
+import { combineCheckResults } from "../../../scripts/health/acceptance/result";
 import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
-import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
-import { legacySide } from "../../../scripts/migration/cutover/world/legacy";
+import { undoDataMove } from "../../../scripts/migration/cutover/world/data-move";
+import { createLegacyProcesses } from "../../../scripts/migration/cutover/world/legacy";
 import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
-import { reachScript } from "../../../scripts/systems/legacy/scripts";
+import { checkUrlScript } from "../../../scripts/systems/legacy/scripts";
 import { FakeWorld } from "./fake-world";
 import { MemoryLedger } from "./memory-ledger";
 import { all, FORWARD, perform, SETTINGS } from "./procedure";
 
 const doNothing = async (): Promise<void> => undefined;
-const NO_CHECKS = foldChecks([], "gvfx doctor");
+const NO_CHECKS = combineCheckResults([], "gvfx doctor");
 const NO_REQUESTS = { requests: 0, failed: 0, bySide: { nomad: 0, legacy: 0 } };
 const NO_CELLS = { verdict: worstVerdict([]), cells: [], pairs: [] } as unknown as CoverageReport;
 const MINUTE = Duration.minutes(1);
 const NAMES = { worker: "worker", api: "api" };
 
 // The real adapters, on doubles that succeed with an empty response.
-const hostWithoutProcesses = legacySide({
+const hostWithoutProcesses = createLegacyProcesses({
   checkout: "/app",
   pidFiles: NAMES,
   stop: NAMES,
@@ -38,11 +38,11 @@ const hostWithoutProcesses = legacySide({
 });
 const silentMachines = () => findWorkers({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
 const noMove = () =>
-  dataBack({
+  undoDataMove({
     folder: "/moves",
-    kept: [],
+    storedMoves: [],
     evidence: async () => ({ verdict: undefined, record: undefined }),
-    mover: () => Promise.reject(new Error("there is no move to open")),
+    openMove: () => Promise.reject(new Error("there is no move to open")),
     commands: { status: "status", undo: "undo" },
   });
 
@@ -104,7 +104,7 @@ const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown,
   ],
   ["legacy-app", "processes", (w) => (w.legacy.start = doNothing), /does not answer/],
   ["traffic-back", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
-  ["data-back", "a move", (w) => (w.dataBack = noMove), /no data move/],
+  ["data-back", "a move", (w) => (w.undoDataMove = noMove), /no data move/],
   ["legacy-serves", "a worker", (w) => w.running.delete("worker"), /no worker runs/],
   ["legacy-serves", "a process list", (w) => (w.workers = silentMachines), /no processes/],
 ];
@@ -129,6 +129,8 @@ test.each(ABSENT)("%s without %s", async (step, _, plant, message) => {
 });
 
 test("a host without curl does not report its frontend as stopped", () => {
-  const { status, stderr } = spawnSync("/bin/sh", ["-c", reachScript("file:///dev/null")], { env: { PATH: "/none" } });
+  const { status, stderr } = spawnSync("/bin/sh", ["-c", checkUrlScript("file:///dev/null")], {
+    env: { PATH: "/none" },
+  });
   expect([status, String(stderr)]).toEqual([1, expect.stringContaining("curl")]);
 });

@@ -1,7 +1,7 @@
 /** A five-step cutover over a world of three facts, for the planner and gate tests. */
-import { runCutover, type Execution } from "../../../scripts/migration/cutover/procedure";
-import type { Direction, Entry } from "../../../scripts/migration/cutover/entry";
-import { planCutover, type Planned, type PlanInputs } from "../../../scripts/migration/cutover/planner";
+import { runCutover, type ExecutionResult } from "../../../scripts/migration/cutover/procedure";
+import type { Direction, LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
+import { planCutover, type PlanResult, type PlanInputs } from "../../../scripts/migration/cutover/planner";
 import type { Step, StepOutcome } from "../../../scripts/migration/cutover/step";
 import type { Outcome } from "../../../scripts/command/outcome";
 import type { Ledger } from "../../../scripts/migration/cutover/ledger";
@@ -58,7 +58,7 @@ export const STEPS = [...FORWARD, ...ROLL_BACK];
 export const ORDER = { forward: FORWARD, "roll-back": ROLL_BACK };
 
 export const inputs = (
-  entries: readonly Entry[],
+  entries: readonly LedgerEntry[],
   direction: Direction = "forward",
   changes: Partial<PlanInputs> = {},
 ): PlanInputs => ({
@@ -79,7 +79,7 @@ export const inputs = (
   ...changes,
 });
 
-export function planOf(planned: Planned) {
+export function planOf(planned: PlanResult) {
   if ("problems" in planned) throw new Error(planned.problems.join("\n"));
   return planned.plan;
 }
@@ -105,7 +105,7 @@ export async function run(
     data,
     lines = [],
   }: RunOptions = {},
-): Promise<Execution> {
+): Promise<ExecutionResult> {
   const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { data })));
   return runCutover({
     plan,

@@ -2,9 +2,9 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { dataBack, readDataMove, snapshotKept } from "../../../scripts/migration/cutover/world/data-move";
+import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "../../../scripts/migration/cutover/world/data-move";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
-import { listStoredMoves } from "../../../scripts/migration/data-move/last-move";
+import { listStoredMoves } from "../../../scripts/migration/data-move/stored-moves";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { SnapshotReport } from "../../../scripts/data/snapshot/types";
 import { options } from "../data-move/drive";
@@ -18,15 +18,15 @@ const commands = { status: "gvfx data move status", undo: "gvfx data move undo -
 const never = () => Promise.reject(new Error("nothing was to be opened"));
 
 test("the evidence names the move, and the move's folder has its snapshot", () => {
-  expect(readDataMove({ verdict: "pass", record: JSON.stringify({ move: "20260101T120000Z" }) }, folder)).toEqual({
+  expect(toDataMoveStatus({ verdict: "pass", record: JSON.stringify({ move: "20260101T120000Z" }) }, folder)).toEqual({
     verdict: "pass",
     snapshot: join(folder, "20260101T120000Z", "legacy.zip"),
   });
-  expect(readDataMove({ verdict: undefined, record: undefined }, folder)).toEqual({
+  expect(toDataMoveStatus({ verdict: undefined, record: undefined }, folder)).toEqual({
     verdict: undefined,
     snapshot: undefined,
   });
-  expect(readDataMove({ verdict: "pass", record: "{}" }, folder).snapshot).toBeUndefined();
+  expect(toDataMoveStatus({ verdict: "pass", record: "{}" }, folder).snapshot).toBeUndefined();
 });
 
 test("planted: a missing or damaged snapshot does not count as kept", async () => {
@@ -35,16 +35,18 @@ test("planted: a missing or damaged snapshot does not count as kept", async () =
     Promise.resolve({
       problems: Array.from({ length: problems }, () => ({ place: "trades", what: "torn", fix: "export again" })),
     } as unknown as SnapshotReport);
-  expect(await snapshotKept(path, check(0))).toBe(false);
+  expect(await isSnapshotIntact(path, check(0))).toBe(false);
   writeFileSync(path, "zip");
-  expect(await snapshotKept(path, check(0))).toBe(true);
-  expect(await snapshotKept(path, check(1))).toBe(false);
+  expect(await isSnapshotIntact(path, check(0))).toBe(true);
+  expect(await isSnapshotIntact(path, check(1))).toBe(false);
 });
 
 const noEvidence = () => Promise.resolve({ verdict: undefined, record: undefined });
 
 test("fails when this machine has no move to undo, and says how to find the move", async () => {
-  expect(await dataBack({ folder, kept: [], evidence: noEvidence, mover: never, commands })).toMatchObject({
+  expect(
+    await undoDataMove({ folder, storedMoves: [], evidence: noEvidence, openMove: never, commands }),
+  ).toMatchObject({
     verdict: "fail",
     mend: expect.stringContaining(commands.status),
   });
@@ -63,11 +65,11 @@ describe("after a move that was refused", () => {
   };
   let world: FakeWorld;
   const back = () =>
-    dataBack({
+    undoDataMove({
       folder,
-      kept: listStoredMoves(folder),
+      storedMoves: listStoredMoves(folder),
       evidence: world.keys.evidence,
-      mover: async ({ journal, folder: own }) => options(world, journal, { folder: own }),
+      openMove: async ({ journal, folder: own }) => options(world, journal, { folder: own }),
       commands,
     });
   beforeEach(async () => {

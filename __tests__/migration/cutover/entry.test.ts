@@ -1,6 +1,6 @@
 /** Tests the ledger's hash chain, which reveals removed, changed and inserted entries. */
 import fc from "../../properties";
-import { readChain, sha256 } from "../../../scripts/migration/cutover/entry";
+import { parseEntryChain, hashJson } from "../../../scripts/migration/cutover/ledger-entry";
 import { problem } from "../../command/problem";
 import { run, World } from "./core";
 import { MemoryLedger } from "./memory-ledger";
@@ -13,31 +13,33 @@ async function texts(): Promise<string[]> {
 
 test("a chain is read as it was written", async () => {
   const all = await texts();
-  expect(readChain(all)).toEqual(all.map((entry) => JSON.parse(entry) as unknown));
-  expect(readChain([])).toEqual([]);
+  expect(parseEntryChain(all)).toEqual(all.map((entry) => JSON.parse(entry) as unknown));
+  expect(parseEntryChain([])).toEqual([]);
 });
 
 test("planted: a removed entry is named, and so is a changed one", async () => {
   const all = await texts();
   for (let at = 0; at < all.length - 1; at++)
-    expect(() => readChain(all.toSpliced(at, 1))).toThrow(problem("ledger-changed", { entry: at + 1, follows: false }));
+    expect(() => parseEntryChain(all.toSpliced(at, 1))).toThrow(
+      problem("ledger-changed", { entry: at + 1, follows: false }),
+    );
   const judged = all.findIndex((text) => text.includes('"verdict":"pass"'));
-  expect(() => readChain(all.with(judged, all[judged].replace('"pass"', '"fail"')))).toThrow(
+  expect(() => parseEntryChain(all.with(judged, all[judged].replace('"pass"', '"fail"')))).toThrow(
     problem("ledger-changed", { entry: judged + 1, follows: true }),
   );
   expect(() =>
-    readChain([...all.slice(0, 2), all[2].replace(/"parent":"[0-9a-f]+"/, `"parent":"${sha256("x")}"`)]),
+    parseEntryChain([...all.slice(0, 2), all[2].replace(/"parent":"[0-9a-f]+"/, `"parent":"${hashJson("x")}"`)]),
   ).toThrow(problem("ledger-changed", { entry: 3, follows: false }));
-  expect(() => readChain(["{}"])).toThrow(problem("unknown-entry", { entry: 1 }));
+  expect(() => parseEntryChain(["{}"])).toThrow(problem("unknown-entry", { entry: 1 }));
 });
 
 test("a hash depends on a value's content, not on its key order", () => {
-  expect(sha256({ a: 1, b: { c: [1, { d: 2, e: 3 }] } })).toBe(sha256({ b: { c: [1, { e: 3, d: 2 }] }, a: 1 }));
+  expect(hashJson({ a: 1, b: { c: [1, { d: 2, e: 3 }] } })).toBe(hashJson({ b: { c: [1, { e: 3, d: 2 }] }, a: 1 }));
   fc.assert(
     fc.property(
       fc.dictionary(fc.string(), fc.jsonValue()),
-      (value) => sha256(Object.fromEntries(Object.entries(value).reverse())) === sha256(value),
+      (value) => hashJson(Object.fromEntries(Object.entries(value).reverse())) === hashJson(value),
     ),
   );
-  expect(sha256({ a: 1 })).not.toBe(sha256({ a: "1" }));
+  expect(hashJson({ a: 1 })).not.toBe(hashJson({ a: "1" }));
 });

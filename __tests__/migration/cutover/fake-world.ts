@@ -3,16 +3,16 @@
  * legacy worker runs until it is stopped. The double tracks the moments at which both workers run, or neither.
  */
 import type { Outcome } from "../../../scripts/command/outcome";
-import type { GiveResult } from "../../../scripts/worker/give";
+import type { HandoverResult } from "../../../scripts/worker/handover";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
 import type {
   CutoverWorld,
   LegacyProcess,
   LegacyWorkerStatus,
-  Switches,
-  TrafficStatus,
-  Workers,
+  CutoverSwitches,
+  TrafficCheckResult,
+  WorkerInventory,
 } from "../../../scripts/migration/cutover/world";
 
 export const CONVEX = "http://100.64.0.21:3210";
@@ -45,8 +45,8 @@ export class FakeWorld implements CutoverWorld {
     restarts: boolean;
     /** Nomad's worker never takes the lease. */
     notTaken: boolean;
-    writers: Partial<Workers>;
-    traffic: TrafficStatus;
+    writers: Partial<WorkerInventory>;
+    traffic: TrafficCheckResult;
     /** Items that replace those of the guardian's summaries. */
     guardian: Partial<GuardianEntry>;
     freshData: Outcome;
@@ -101,7 +101,7 @@ export class FakeWorld implements CutoverWorld {
             ? ("legacy" as const)
             : undefined,
       ),
-    give: async (to: "legacy" | "nomad"): Promise<GiveResult> => {
+    give: async (to: "legacy" | "nomad"): Promise<HandoverResult> => {
       await this.before(`lease.give ${to}`);
       const from = this.owner;
       const status = { owner: to, runs: `${to}'s worker` } as LeaseStatus;
@@ -134,7 +134,7 @@ export class FakeWorld implements CutoverWorld {
     },
   };
 
-  switches = (): Promise<Switches> =>
+  switches = (): Promise<CutoverSwitches> =>
     Promise.resolve({ owner: this.owner, traffic: this.traffic_, sections: this.sections_ });
   async setSwitch(name: "traffic" | "sections", to: string): Promise<void> {
     await this.before(`set ${name} ${to}`);
@@ -155,7 +155,7 @@ export class FakeWorld implements CutoverWorld {
         new Map<string, "empty">(["foundation", "data-plane", "app", "cutover"].map((stack) => [stack, "empty"])),
     );
   dataMove = () => this.told("dataMove", this.planted.dataMove ?? { verdict: "pass", snapshot: "legacy.zip" });
-  snapshotKept = () => this.told("snapshotKept", this.planted.snapshotKept ?? true);
+  isSnapshotIntact = () => this.told("snapshotKept", this.planted.snapshotKept ?? true);
   smoke = (side: "legacy" | "nomad") =>
     this.told(
       `smoke ${side}`,
@@ -171,7 +171,7 @@ export class FakeWorld implements CutoverWorld {
       this.planted.sections ??
         (this.sections_ === expected ? WELL : { verdict: "fail" as const, detail: "closed", mend: "open" }),
     );
-  async workers(): Promise<Workers> {
+  async workers(): Promise<WorkerInventory> {
     await this.before("writers");
     const seen = [
       ...(this.running.has("worker")
@@ -181,7 +181,7 @@ export class FakeWorld implements CutoverWorld {
     ];
     return { seen, hidden: [], ...this.planted.writers };
   }
-  async traffic(requests: number): Promise<TrafficStatus> {
+  async traffic(requests: number): Promise<TrafficCheckResult> {
     await this.before("traffic");
     const landed = { legacy: 0, nomad: 0, [this.traffic_]: requests };
     const failed = this.traffic_ === "legacy" && !this.running.has("frontend") ? requests : 0;
@@ -202,7 +202,7 @@ export class FakeWorld implements CutoverWorld {
     return this.guardianLog;
   }
   triggers = () => Promise.resolve(this.planted.triggers ?? WELL);
-  dataBack = () => this.told("dataBack", this.planted.dataBack ?? WELL);
+  undoDataMove = () => this.told("dataBack", this.planted.dataBack ?? WELL);
   async recordWatch(verdict: "pass" | "none"): Promise<void> {
     await this.before(`watch ${verdict}`);
     this.watchEvidence = verdict;

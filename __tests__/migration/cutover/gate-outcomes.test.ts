@@ -1,5 +1,5 @@
 /** Tests how a list of checks, or a coverage report, becomes a gate's outcome. */
-import { foldChecks } from "../../../scripts/health/acceptance/result";
+import { combineCheckResults } from "../../../scripts/health/acceptance/result";
 import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command/outcome";
@@ -8,18 +8,18 @@ const result = (title: string, outcome: Outcome) => ({ id: title, title: `server
 
 test("passes when all checks pass, and otherwise names each failed check with its fix", () => {
   const [ahead, silent] = [fail("3 s ahead", "start chrony"), inconclusive("no answer", "log in")];
-  expect(foldChecks([result("clock", pass("0 ms")), result("disk", pass("fast"))], "gvfx doctor")).toEqual(
+  expect(combineCheckResults([result("clock", pass("0 ms")), result("disk", pass("fast"))], "gvfx doctor")).toEqual(
     pass(expect.stringMatching(/^2 /) as string),
   );
   expect(
-    foldChecks([result("clock", ahead), result("disk", silent), result("ports", pass("free"))], "gvfx doctor"),
+    combineCheckResults([result("clock", ahead), result("disk", silent), result("ports", pass("free"))], "gvfx doctor"),
   ).toEqual(
     fail(
       expect.stringMatching(/^1 of 3 .*: server-1: clock: 3 s ahead$/) as string,
       expect.stringMatching(/^start chrony.*gvfx doctor$/) as string,
     ),
   );
-  expect(foldChecks([result("disk", silent)], "gvfx doctor")).toEqual(
+  expect(combineCheckResults([result("disk", silent)], "gvfx doctor")).toEqual(
     inconclusive(
       expect.stringMatching(/^1 of 1 .*: server-1: disk: no answer$/) as string,
       expect.stringMatching(/^log in.*gvfx doctor$/) as string,
@@ -28,9 +28,9 @@ test("passes when all checks pass, and otherwise names each failed check with it
 });
 
 test("an empty list of checks does not pass, and more than a few are counted instead of listed", () => {
-  expect(foldChecks([], "gvfx doctor").verdict).toBe("inconclusive");
+  expect(combineCheckResults([], "gvfx doctor").verdict).toBe("inconclusive");
   const many = Array.from({ length: 9 }, (_, index) => result(`check ${index}`, fail("bad", "fix it")));
-  expect(foldChecks(many, "gvfx doctor")).toMatchObject({
+  expect(combineCheckResults(many, "gvfx doctor")).toMatchObject({
     detail: expect.stringMatching(/^9 of 9 .*check 5: bad; .*\b3\b/),
     mend: expect.stringMatching(/^fix it.*gvfx doctor$/),
   });

@@ -1,7 +1,7 @@
 /** Entries that the guardian's own program wrote, read back through a double of Nomad. */
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import { NomadVariables } from "../../../scripts/systems/nomad/variables";
-import { guardianEntries } from "../../../scripts/migration/cutover/world/guardian-entries";
+import { readGuardianEntries } from "../../../scripts/migration/cutover/world/guardian-entries";
 import { Ledger } from "../../../runtime/guardian/ledger";
 import { NomadDouble } from "./nomad-double";
 
@@ -27,7 +27,7 @@ test("reads the entries since a given time, plus the newest one before it, and s
   const variables = new NomadVariables({ addresses: [address], namespace: "gvfx", token: "" });
   await variables.create(`${GUARDIAN_LEDGER}/zzz`, { note: "by hand" });
   const rounds = async (since: string) =>
-    (await guardianEntries(variables, new Date(since))).map(({ apiErrorRatio }) => apiErrorRatio);
+    (await readGuardianEntries(variables, new Date(since))).map(({ apiErrorRatio }) => apiErrorRatio);
   expect(await rounds("2026-01-01T12:09:00.000Z")).toEqual([
     "pass: round 1",
     "pass: round 2",

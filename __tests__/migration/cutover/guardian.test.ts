@@ -5,9 +5,9 @@
 import fc from "../../properties";
 import { Duration } from "../../../contracts/units";
 import {
-  guardianEntry,
-  readGuardian,
-  triggersOf,
+  parseGuardianEntry,
+  computeGuardianStatus,
+  judgeRollbackTriggers,
   type GuardianEntry,
 } from "../../../scripts/migration/cutover/guardian";
 
@@ -29,11 +29,11 @@ const summary = (n: number, values: Readonly<Record<string, string>> = {}): Guar
 });
 const start = (n: number): GuardianEntry => ({ kind: "start", at: minute(n) });
 const read = (entries: readonly GuardianEntry[], now: number) =>
-  readGuardian(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
+  computeGuardianStatus(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
 
 test("no entries means no verdict, and unbounded silence", () => {
   expect(read([], 0)).toEqual({ verdict: undefined, wellSince: undefined, silentFor: Infinity, failing: [] });
-  expect(triggersOf(read([], 0), SILENT, "roll back")).toMatchObject({
+  expect(judgeRollbackTriggers(read([], 0), SILENT, "roll back")).toMatchObject({
     verdict: "inconclusive",
     detail: expect.not.stringContaining("Infinity"),
   });
@@ -42,7 +42,7 @@ test("no entries means no verdict, and unbounded silence", () => {
 test("healthy since the first entry, while summaries keep arriving", () => {
   const seen = read([start(0), summary(5), summary(15), summary(25)], 30);
   expect(seen).toEqual({ verdict: "pass", wellSince: minute(0), silentFor: 300, failing: [] });
-  expect(triggersOf(seen, SILENT, "roll back")).toMatchObject({ verdict: "pass" });
+  expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "pass" });
 });
 
 test("a failed trigger is reported, and healthy time counts from its recovery", () => {
@@ -52,7 +52,7 @@ test("a failed trigger is reported, and healthy time counts from its recovery", 
     wellSince: undefined,
     failing: ["apiErrorRatio: reason 15"],
   });
-  expect(triggersOf(read(failing, 16), SILENT, "roll back")).toEqual({
+  expect(judgeRollbackTriggers(read(failing, 16), SILENT, "roll back")).toEqual({
     verdict: "fail",
     detail: "apiErrorRatio: reason 15",
     mend: "roll back",
@@ -68,7 +68,7 @@ test("a past silence restarts the healthy time, and a current silence is not hea
   expect(read([summary(0), summary(10), summary(26), summary(36)], 40).wellSince).toBe(minute(26));
   const silent = read([summary(0), summary(10)], 26);
   expect(silent).toMatchObject({ wellSince: undefined, silentFor: 960 });
-  expect(triggersOf(silent, SILENT, "roll back")).toMatchObject({
+  expect(judgeRollbackTriggers(silent, SILENT, "roll back")).toMatchObject({
     verdict: "inconclusive",
     detail: expect.stringContaining("960 s"),
   });
@@ -77,13 +77,13 @@ test("a past silence restarts the healthy time, and a current silence is not hea
 test("a restarted guardian is inconclusive, and healthy time counts from the restart, not from before an earlier failure", () => {
   const seen = read([summary(0), verdict(2, "apiErrorRatio", "fail"), start(4)], 5);
   expect(seen).toMatchObject({ verdict: "inconclusive", wellSince: minute(4), failing: [] });
-  expect(triggersOf(seen, SILENT, "roll back")).toMatchObject({ verdict: "inconclusive" });
+  expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "inconclusive" });
 });
 
 test("an entry without a verdict for some trigger leaves that trigger unknown", () => {
   expect(read([{ kind: "summary", at: minute(0), apiErrorRatio: "pass: x" }], 1).verdict).toBe("inconclusive");
-  expect(guardianEntry({ kind: "summary" })).toBeUndefined();
-  expect(guardianEntry({ kind: "start", at: minute(0), mode: "act" })).toMatchObject({ kind: "start" });
+  expect(parseGuardianEntry({ kind: "summary" })).toBeUndefined();
+  expect(parseGuardianEntry({ kind: "start", at: minute(0), mode: "act" })).toMatchObject({ kind: "start" });
 });
 
 test("wellSince is never before a failure's end, for entries in any order and failures at any time", () => {

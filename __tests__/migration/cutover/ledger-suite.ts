@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
-import { EMPTY, headOf } from "../../../scripts/migration/cutover/entry";
+import { EMPTY_LEDGER_HEAD, ledgerHead } from "../../../scripts/migration/cutover/ledger-entry";
 import { LedgerMoved } from "../../../scripts/migration/cutover/ledger";
 import { NomadLedger } from "../../../scripts/migration/cutover/nomad-ledger";
 import { NomadApi, type NomadEndpoint } from "../../../scripts/systems/nomad/api";
@@ -47,7 +47,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
 
   test("another operator reads the entries back in their order", async () => {
     const writer = ledger();
-    const first = await writer.append(EMPTY, { kind: "began", step: "preflight" });
+    const first = await writer.append(EMPTY_LEDGER_HEAD, { kind: "began", step: "preflight" });
     const second = await writer.append(first, {
       kind: "ended",
       step: "preflight",
@@ -55,7 +55,8 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
       detail: 'quotes " and ü',
       facts: { nodes: 2, well: true },
     });
-    for (let n = 0; n < 12; n++) await writer.append(headOf(await writer.entries()), { kind: "began", step: `s${n}` });
+    for (let n = 0; n < 12; n++)
+      await writer.append(ledgerHead(await writer.entries()), { kind: "began", step: `s${n}` });
     const read = await ledger("other@desk", 2).entries();
     expect(read.slice(0, 2)).toEqual([first, second]);
     expect(read.slice(2).map(({ body }) => body)).toEqual(
@@ -65,8 +66,8 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
 
   test("of two clients that write the same entry, one is refused, and nothing is rewritten", async () => {
     const both = await Promise.allSettled([
-      ledger().append(EMPTY, { kind: "began", step: "a" }),
-      ledger("other@desk", 2).append(EMPTY, { kind: "began", step: "b" }),
+      ledger().append(EMPTY_LEDGER_HEAD, { kind: "began", step: "a" }),
+      ledger("other@desk", 2).append(EMPTY_LEDGER_HEAD, { kind: "began", step: "b" }),
     ]);
     expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
     expect(both.find(({ status }) => status === "rejected")).toMatchObject({ reason: expect.any(LedgerMoved) });

@@ -1,17 +1,22 @@
 /** An in-memory ledger that several executors share, with hooks for killing the active executor. */
 import {
-  headOf,
-  nextEntry,
-  readChain,
-  type Entry,
+  ledgerHead,
+  createNextEntry,
+  parseEntryChain,
+  type LedgerEntry,
   type EntryBody,
-  type Head,
-} from "../../../scripts/migration/cutover/entry";
-import { LedgerMoved, type HeldLock, type Ledger, type LockHolder } from "../../../scripts/migration/cutover/ledger";
+  type LedgerHead,
+} from "../../../scripts/migration/cutover/ledger-entry";
+import {
+  LedgerMoved,
+  type HeldLock,
+  type Ledger,
+  type OtherLockHolder,
+} from "../../../scripts/migration/cutover/ledger";
 
 export class MemoryLedger implements Ledger {
   readonly texts: string[] = [];
-  holder: LockHolder | undefined;
+  holder: OtherLockHolder | undefined;
   /** Abort it to lose the lock that is held. */
   lost = new AbortController();
   private seconds = 0;
@@ -20,14 +25,14 @@ export class MemoryLedger implements Ledger {
   /** Called after each entry is appended. */
   afterAppend: (body: EntryBody) => Promise<void> = async () => undefined;
 
-  entries(): Promise<readonly Entry[]> {
-    return Promise.resolve(readChain(this.texts));
+  entries(): Promise<readonly LedgerEntry[]> {
+    return Promise.resolve(parseEntryChain(this.texts));
   }
 
-  async append(after: Head, body: EntryBody): Promise<Entry> {
+  async append(after: LedgerHead, body: EntryBody): Promise<LedgerEntry> {
     await this.beforeAppend(body);
-    if (headOf(readChain(this.texts)).hash !== after.hash) throw new LedgerMoved(after.number + 1);
-    const entry = nextEntry(
+    if (ledgerHead(parseEntryChain(this.texts)).hash !== after.hash) throw new LedgerMoved(after.number + 1);
+    const entry = createNextEntry(
       after,
       new Date(Date.UTC(2026, 0, 1, 12, 0, this.seconds++)).toISOString(),
       "operator@laptop",
@@ -38,7 +43,7 @@ export class MemoryLedger implements Ledger {
     return entry;
   }
 
-  lock(): Promise<HeldLock | LockHolder> {
+  lock(): Promise<HeldLock | OtherLockHolder> {
     if (this.holder) return Promise.resolve(this.holder);
     this.holder = { held: false, who: "operator@laptop, process 1", since: "2026-01-01T12:00:00.000Z" };
     this.lost = new AbortController();
@@ -51,7 +56,7 @@ export class MemoryLedger implements Ledger {
 
   /** Returns one line per entry, for golden transcripts. */
   lines(): string[] {
-    return readChain(this.texts).map(({ body }) => {
+    return parseEntryChain(this.texts).map(({ body }) => {
       switch (body.kind) {
         case "plan":
           return `plan ${body.plan.direction}: ${body.plan.steps.join(" ")}`;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { NomadVariables } from "../../../scripts/systems/nomad/variables";
-import { EMPTY } from "../../../scripts/migration/cutover/entry";
+import { EMPTY_LEDGER_HEAD } from "../../../scripts/migration/cutover/ledger-entry";
 import { NomadLedger } from "../../../scripts/migration/cutover/nomad-ledger";
 import { ledgerTests } from "./ledger-suite";
 import { NomadDouble } from "./nomad-double";
@@ -69,8 +69,8 @@ describe("with a double of Nomad", () => {
       now: () => new Date(0),
     });
     nomad.losesNext = ({ method, path }) => method === "PUT" && path === `/v1/var/${CUTOVER_VARIABLES}/entry/000001`;
-    await expect(ledger.append(EMPTY, { kind: "began", step: "a" })).rejects.toThrow();
-    expect(await ledger.append(EMPTY, { kind: "began", step: "a" })).toMatchObject({ number: 1 });
+    await expect(ledger.append(EMPTY_LEDGER_HEAD, { kind: "began", step: "a" })).rejects.toThrow();
+    expect(await ledger.append(EMPTY_LEDGER_HEAD, { kind: "began", step: "a" })).toMatchObject({ number: 1 });
     expect(await ledger.entries()).toHaveLength(1);
   });
 });

@@ -39,9 +39,9 @@ export class Operator {
       open: () => ({
         ledger: this.ledger,
         settings: cutoverSettings(env),
-        dataMove: () => Promise.resolve(this.dataMove),
+        dataMoveVerdict: () => Promise.resolve(this.dataMove),
         claim: (direction) => claimsIn(this.kv).take(direction === "forward" ? "cutover" : "roll-back", "cutover"),
-        others: async () => listUnfinished(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
+        listOtherProcedures: async () => listUnfinished(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
         endClaim: () => claimsIn(this.kv).end("cutover"),
         world: () => this.world,
       }),

@@ -1,18 +1,18 @@
 /** Tests the planner on every transition between no plan, a cutover and a rollback, finished or not. */
-import type { Entry } from "../../../scripts/migration/cutover/entry";
-import { planCutover, type Planned } from "../../../scripts/migration/cutover/planner";
+import type { LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
+import { planCutover, type PlanResult } from "../../../scripts/migration/cutover/planner";
 import { inputs, planOf, run, World } from "./core";
 import { MemoryLedger } from "./memory-ledger";
 
 const ALL = ["preflight", "smoke", "give-worker", "one-writer", "switch-traffic"];
 const BACK = ["take-worker", "traffic-back", "legacy-serves"];
-const steps = (planned: Planned) => planOf(planned).steps;
+const steps = (planned: PlanResult) => planOf(planned).steps;
 /** Returns the planner's problems as text. Tests recognize each by the commands and names in it. */
-const problems = (planned: Planned) => ("problems" in planned ? planned.problems.join("\n") : "");
+const problems = (planned: PlanResult) => ("problems" in planned ? planned.problems.join("\n") : "");
 
 let ledger: MemoryLedger;
 let world: World;
-const entries = (): Promise<readonly Entry[]> => ledger.entries();
+const entries = (): Promise<readonly LedgerEntry[]> => ledger.entries();
 beforeEach(() => {
   ledger = new MemoryLedger();
   world = new World();

@@ -1,7 +1,7 @@
 import { NomadApi } from "../../../scripts/systems/nomad/api";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { preflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/world/preflight";
+import { runPreflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/world/preflight";
 import type { LegacyWorkerStatus } from "../../../scripts/migration/cutover/world";
 import { NODE } from "../../systems/nomad-doubles";
 
@@ -34,7 +34,7 @@ afterEach(() => {
 const checks = async (egress?: PreflightOptions["egress"], planted: Partial<PreflightOptions> = {}) =>
   Object.fromEntries(
     (
-      await preflightChecks({
+      await runPreflightChecks({
         nomad: new NomadApi({ addresses: [url], namespace: "gvfx", token: "t" }),
         servers: 3,
         appNodes: ["server-1", "server-2"],

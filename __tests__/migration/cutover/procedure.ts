@@ -1,9 +1,9 @@
 /** Runs the real steps on the world double, as `gvfx cutover` would. */
 import { Duration } from "../../../contracts/units";
-import { runCutover, type Execution } from "../../../scripts/migration/cutover/procedure";
-import type { Direction } from "../../../scripts/migration/cutover/entry";
+import { runCutover, type ExecutionResult } from "../../../scripts/migration/cutover/procedure";
+import type { Direction } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
-import { CUTOVER } from "../../../scripts/migration/cutover/half-done";
+import { CUTOVER_CLAIM_ID } from "../../../scripts/migration/cutover/half-done";
 import type { Claims } from "../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 import { cutoverSteps } from "../../../scripts/migration/cutover/steps/all";
@@ -15,10 +15,10 @@ import type { MemoryLedger } from "./memory-ledger";
 export const SETTINGS: CutoverSettings = {
   environment: "production",
   watch: Duration.hours(48),
-  watchEvery: Duration.hours(12),
+  watchPollInterval: Duration.hours(12),
   guardianSilentAfter: Duration.hours(36),
   triggers: TRIGGERS,
-  triggersJudgedWithin: Duration.minutes(12),
+  triggerVerdictTimeout: Duration.minutes(12),
   handoverDowntime: Duration.minutes(3),
   trafficRequests: 200,
   commands: {
@@ -63,11 +63,11 @@ export async function perform(
     readonly accept?: Readonly<Record<string, string>>;
     readonly lines?: string[];
   } = {},
-): Promise<Execution> {
+): Promise<ExecutionResult> {
   const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { order, data })));
   return runCutover({
     plan,
-    claim: () => claims.take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),
+    claim: () => claims.take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),
     ledger,
     world,
     steps: all.map((step): typeof step => ({

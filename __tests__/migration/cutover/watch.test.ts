@@ -4,7 +4,7 @@ import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
 import { FAILOVER_BUDGET, measureWatch } from "../../../scripts/migration/cutover/watch-progress";
-import { DATA_CHECKS } from "../../../scripts/migration/cutover/world/acceptance";
+import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/world/acceptance";
 import { FakeWorld } from "./fake-world";
 import { Operator } from "./operator";
 import { perform } from "./procedure";
@@ -79,7 +79,7 @@ test("a run that was killed in retire-legacy checks the worker again on resume",
 
 test("the direct data checks exist, and the budget covers a failover", () => {
   const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
-  expect(ids).toEqual(expect.arrayContaining(DATA_CHECKS));
+  expect(ids).toEqual(expect.arrayContaining(FRESH_DATA_CHECK_IDS));
   expect(FAILOVER_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);
 });
 

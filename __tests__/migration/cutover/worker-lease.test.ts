@@ -1,7 +1,7 @@
 /** Tests how a cutover uses the lease, on the same Consul double as the lease commands' tests. */
 import { connect } from "../../../scripts/systems/connect";
-import { workerLease } from "../../../scripts/migration/cutover/world/worker-lease";
-import { leaseAccess, leaseCommands } from "../../../scripts/worker/lease-access";
+import { createWorkerLease } from "../../../scripts/migration/cutover/world/worker-lease";
+import { leaseAccess, leaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { WorkerLease } from "../../../scripts/migration/cutover/world";
 import { Interrupted } from "../../../scripts/command/errors";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
@@ -14,9 +14,9 @@ let lease: WorkerLease;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
   consul.put(OWNER, "nomad");
-  lease = workerLease(
+  lease = createWorkerLease(
     leaseAccess(connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => "")).sources,
-    leaseCommands(production),
+    leaseCommandHints(production),
   );
 });
 afterEach(() => consul.close());
@@ -57,7 +57,7 @@ test("only the owner is set for a side that takes no lease; planted: a concurren
   const { sources } = leaseAccess(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
-  const raced = workerLease(
+  const raced = createWorkerLease(
     {
       ...sources,
       readKeys: () => sources.readKeys(),
@@ -66,7 +66,7 @@ test("only the owner is set for a side that takes no lease; planted: a concurren
         return Promise.resolve(false);
       },
     },
-    leaseCommands(production),
+    leaseCommandHints(production),
   );
   await expect(raced.assign("nomad")).rejects.toThrow(/nobody.*npm run gvfx -- lease status$/);
 });

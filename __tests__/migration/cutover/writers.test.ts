@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseWriters, writersScript } from "../../../scripts/migration/cutover/world/writers";
+import { parseWorkerList, workerListScript } from "../../../scripts/migration/cutover/world/worker-list";
 
 describe("on this machine", () => {
   let folder: string;
@@ -51,7 +51,7 @@ describe("on this machine", () => {
   }
   /** Returns only the workers that these tests started. Others may be running on this machine. */
   function seen(hosts: readonly string[] = ["127.0.0.1"]) {
-    const { stdout, status } = spawnSync("sh", ["-s"], { input: writersScript(hosts), encoding: "utf8" });
+    const { stdout, status } = spawnSync("sh", ["-s"], { input: workerListScript(hosts), encoding: "utf8" });
     expect(status).toBe(0);
     const pids = new Set(running.map(({ pid }) => pid));
     const parents = new Map([...stdout.matchAll(/^process (\d+) (\d+)$/gm)].map(([, pid, parent]) => [pid, parent]));
@@ -62,7 +62,7 @@ describe("on this machine", () => {
           !line.startsWith("worker") ||
           [line.split(" ")[1], parents.get(line.split(" ")[1])].some((pid) => pids.has(Number(pid))),
       );
-    return parseWriters(lines, "here");
+    return parseWorkerList(lines, "here");
   }
 
   test("finds a legacy worker and a Nomad worker, and counts only their connections to the exchange", async () => {
@@ -91,18 +91,18 @@ describe("on this machine", () => {
 });
 
 test("planted: an empty process list is not evidence that no worker runs", () => {
-  expect(() => parseWriters([], "server-1")).toThrow(/server-1 lists no processes/);
-  expect(() => parseWriters(["process 10 1"], "server-1")).toThrow(/only some/);
+  expect(() => parseWorkerList([], "server-1")).toThrow(/server-1 lists no processes/);
+  expect(() => parseWorkerList(["process 10 1"], "server-1")).toThrow(/only some/);
 });
 
 test("planted: details of a worker that cannot be read are not guessed", () => {
-  expect(() => parseWriters(["process 1 0", "worker 10 ? 0"], "server-1")).toThrow(/process 10.*environment/);
-  expect(parseWriters(["process 1 0", "worker 10 - ?"], "legacy")[0].exchangeSockets).toBeUndefined();
+  expect(() => parseWorkerList(["process 1 0", "worker 10 ? 0"], "server-1")).toThrow(/process 10.*environment/);
+  expect(parseWorkerList(["process 1 0", "worker 10 - ?"], "legacy")[0].exchangeSockets).toBeUndefined();
 });
 
 test("a worker's descendants belong to it, at any depth", () => {
   expect(
-    parseWriters(
+    parseWorkerList(
       ["process 1 0", "process 10 1", "process 11 10", "process 12 11", "worker 10 - 1", "worker 12 - 2"],
       "legacy",
     ),

@@ -2,15 +2,15 @@
  * Every gate of the data move stops when the thing it checks for is absent, even if nothing reports an error. Runs on
  * the double.
  */
-import type { Facts } from "../../../scripts/migration/data-move/facts";
+import type { MoveFacts } from "../../../scripts/migration/data-move/facts";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import { PLAN } from "../../../scripts/migration/data-move/plan";
+import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import type { Step } from "../../../scripts/migration/data-move/step";
 import { MemoryJournal, options, type Plant } from "./drive";
 import { FakeWorld, SETTINGS } from "./fake-world";
 
-type Id = keyof Facts;
+type Id = keyof MoveFacts;
 const doNothing = async (): Promise<void> => undefined;
 const emptyExport =
   (side: "source" | "target"): Plant =>
@@ -68,14 +68,14 @@ function createMove() {
 
 test("every step has a case, or a reason why it is not a gate", () => {
   expect([...new Set(ABSENT.map(([id]) => id)), ...Object.keys(NOT_GATES)].sort()).toEqual(
-    PLAN.map(({ id }) => id).sort(),
+    MOVE_STEPS.map(({ id }) => id).sort(),
   );
 });
 
 for (const [id, what, plant, message, gate = id] of ABSENT)
   test(`${id} without ${what}`, async () => {
     const { world, mover, situation } = createMove();
-    const plan = PLAN.map((step): Step => ({
+    const plan = MOVE_STEPS.map((step): Step => ({
       ...step,
       run(context) {
         if (step.id === id) plant(world);

@@ -2,9 +2,9 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
-import { announcer } from "../../../scripts/migration/data-move/world/announce";
-import { legacyApi, TradingImpossible } from "../../../scripts/systems/app/trading";
-import { consulKeys } from "../../../scripts/migration/data-move/world/keys";
+import { createAnnouncer } from "../../../scripts/migration/data-move/world/announce";
+import { createLegacyApiClient, TradingImpossible } from "../../../scripts/systems/app/trading";
+import { createMoveConsulKeys } from "../../../scripts/migration/data-move/world/keys";
 import { problem } from "../../command/problem";
 
 interface Heard {
@@ -43,7 +43,7 @@ async function serve(
 /** Matches the error for an unexpected response status. */
 const answered = (status: number): Error => expect.objectContaining({ name: "UnexpectedAnswer", status }) as Error;
 
-const api = (address: string, token?: string) => legacyApi(address, async () => token);
+const api = (address: string, token?: string) => createLegacyApiClient(address, async () => token);
 
 test("the kill switch is read from the stored configuration, and the app's fallback is not accepted", async () => {
   const { address } = await serve({
@@ -101,7 +101,7 @@ test("an API is unhealthy when it is unreachable or reports that it is unhealthy
 
 describe("Consul", () => {
   const value = (text: string): unknown => [{ Value: Buffer.from(text).toString("base64"), ModifyIndex: 7 }];
-  const keys = (...addresses: string[]) => consulKeys(addresses, "tok", kvPaths("gvfx"));
+  const keys = (...addresses: string[]) => createMoveConsulKeys(addresses, "tok", kvPaths("gvfx"));
 
   test("owners and evidence are read, a missing key is undefined, and a server without a leader is skipped", async () => {
     const lost = await serve({
@@ -159,7 +159,7 @@ describe("Consul", () => {
 test("an announcement has the format of an alert; an unreachable receiver gives a message, never a failure", async () => {
   const { address, heard } = await serve({ "POST /alerts": {} });
   const say = (destination: string, token?: string) =>
-    announcer({
+    createAnnouncer({
       alerts: { destination },
       reach: (url) => url,
       environment: "lab",

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { checkedSnapshots } from "../../../scripts/migration/data-move/world/checked-snapshots";
+import { createCachingValidator } from "../../../scripts/migration/data-move/world/snapshot-validator";
 import type { Problem } from "../../../scripts/data/snapshot/types";
 
 test("a valid file is checked once, a changed file again, and a file with problems every time", async () => {
@@ -9,7 +9,7 @@ test("a valid file is checked once, a changed file again, and a file with proble
   try {
     const file = join(folder, "a.zip");
     let [looks, problems]: [number, Problem[]] = [0, []];
-    const check = checkedSnapshots({}, async (path) => ({
+    const check = createCachingValidator({}, async (path) => ({
       path,
       bytes: ++looks,
       sha256: "",

@@ -3,8 +3,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { moveCommands } from "../../../scripts/migration/data-move/command";
-import { moves } from "../../../scripts/migration/data-move/journal";
-import type { MoveStatus } from "../../../scripts/migration/data-move/text";
+import { listMoveIds } from "../../../scripts/migration/data-move/journal";
+import type { MoveStatus } from "../../../scripts/migration/data-move/status";
 import { parsed } from "../../command/parsed";
 import type { FakeWorld } from "./fake-world";
 import { environment, Operator } from "./operator";
@@ -18,7 +18,7 @@ const typed = (...args: readonly string[]) => operator.types(...args);
 
 test("a move prints its steps and the freeze's duration, and leaves its record", async () => {
   await operator.reads("", "move");
-  const record = JSON.parse(readFileSync(join(folder, moves(folder)[0], "record.json"), "utf8")) as {
+  const record = JSON.parse(readFileSync(join(folder, listMoveIds(folder)[0], "record.json"), "utf8")) as {
     freeze: { haltedSeconds: number };
   };
   expect(record.freeze.haltedSeconds).toBeGreaterThan(0);
@@ -28,7 +28,7 @@ test("a move prints its steps and the freeze's duration, and leaves its record",
 
 test("a dry run shows the plan and its blockers, and changes nothing", async () => {
   await operator.reads("nothing stands in the way", "move", "--dry-run");
-  expect(moves(folder)).toEqual([]);
+  expect(listMoveIds(folder)).toEqual([]);
   world.state.owners.worker = "nomad";
   world.faults.stranger = "worker";
   expect((await typed("move", "--dry-run")).code).toBe(1);
@@ -51,7 +51,7 @@ test("a move that stops reports how long legacy has been down, and how to resume
   expect(world.state.running).toEqual({ worker: true, api: true });
   expect([(await typed("move", "undo")).code, (await typed("move", "--resume")).code]).toEqual([1, 1]);
   expect((await typed("move")).code).toBe(0);
-  expect(moves(folder)).toHaveLength(2);
+  expect(listMoveIds(folder)).toHaveLength(2);
 });
 
 test("a killed move is resumed by the next command, but not with different functions", async () => {
@@ -72,7 +72,7 @@ test("a move that is refused before any change leaves nothing to resume, so the 
   await operator.reads("nothing to take up", "move", "--resume");
   world.state.owners.worker = "legacy";
   expect((await typed("move")).code).toBe(0);
-  expect(moves(folder)).toHaveLength(2);
+  expect(listMoveIds(folder)).toHaveLength(2);
 });
 
 test.each([["--replace-everything"], ["--app-cannot-trade"], ["--accept-mixed-numbers"]])(
@@ -147,5 +147,5 @@ test("exits 2 when machines are unreachable, and starts nothing", async () => {
     folder: () => join(folder, "b"),
   });
   await parsed(new Command("data").addCommand(unopened[0]), ["move"], () => undefined);
-  expect([process.exitCode, moves(join(folder, "b"))]).toEqual([2, []]);
+  expect([process.exitCode, listMoveIds(join(folder, "b"))]).toEqual([2, []]);
 });

@@ -1,5 +1,5 @@
 /** Runs moves in memory, with a journal that survives the death of its writer. */
-import type { Entry, Journal, NewEntry } from "../../../scripts/migration/data-move/journal";
+import type { JournalEntry, Journal, NewEntry } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
@@ -10,7 +10,7 @@ import { FakeWorld, Killed, SETTINGS } from "./fake-world";
 export class MemoryJournal implements Journal {
   /** Number of entries after which the operator's machine dies. */
   dieAfter = Infinity;
-  readonly lines: Entry[] = [];
+  readonly lines: JournalEntry[] = [];
 
   /** @param world dies together with the journal's writer */
   constructor(
@@ -28,7 +28,7 @@ export class MemoryJournal implements Journal {
     });
   }
 
-  entries(): readonly Entry[] {
+  entries(): readonly JournalEntry[] {
     return this.lines;
   }
 
@@ -37,7 +37,7 @@ export class MemoryJournal implements Journal {
     this.lines.push({
       at: new Date(Date.parse("2026-02-01T12:00:00Z") + this.lines.length * 1_000).toISOString(),
       ...entry,
-    } as Entry);
+    } as JournalEntry);
     if (this.lines.length > this.dieAfter) {
       this.world.dead = true;
       throw new Killed();

@@ -1,21 +1,25 @@
 import fc from "../../properties";
-import { setsKey, withAssignmentsOf, withValues } from "../../../scripts/migration/data-move/env-file";
+import { hasAssignment, restoreAssignments, replaceEnvValues } from "../../../scripts/migration/data-move/env-file";
 
 test("only the value changes: comments, order, line ends and other keys stay, byte by byte", () => {
   const text =
     '# CONVEX_URL=http://commented\n  export CONVEX_URL="http://a:1"\r\nOTHER_CONVEX_URL=x\nCONVEX_URL_2=y\nCONVEX_URL=http://b\nLAST=z';
-  expect(withValues(text, { CONVEX_URL: "http://new:3210" })).toBe(
+  expect(replaceEnvValues(text, { CONVEX_URL: "http://new:3210" })).toBe(
     "# CONVEX_URL=http://commented\n  export CONVEX_URL=http://new:3210\r\nOTHER_CONVEX_URL=x\nCONVEX_URL_2=y\nCONVEX_URL=http://new:3210\nLAST=z",
   );
 });
 
 test("a value with shell metacharacters is quoted", () => {
-  expect(withValues("A=1\n", { A: "p$w'd `x`" })).toBe("A='p$w'\\''d `x`'\n");
+  expect(replaceEnvValues("A=1\n", { A: "p$w'd `x`" })).toBe("A='p$w'\\''d `x`'\n");
 });
 
 test("a key that a file does not set is not added", () => {
-  expect(withValues("A=1\n", { B: "2" })).toBe("A=1\n");
-  expect([setsKey("#A=1", "A"), setsKey("export A=", "A"), setsKey("AA=1", "A")]).toEqual([false, true, false]);
+  expect(replaceEnvValues("A=1\n", { B: "2" })).toBe("A=1\n");
+  expect([hasAssignment("#A=1", "A"), hasAssignment("export A=", "A"), hasAssignment("AA=1", "A")]).toEqual([
+    false,
+    true,
+    false,
+  ]);
 });
 
 const line = fc.oneof(
@@ -30,15 +34,15 @@ test("a value set and set back leaves the file as it was, for any content and an
       fc.string({ unit: "grapheme-ascii" }).filter((value) => !/[\r\n]/.test(value)),
       (lines, value) => {
         const text = lines.join("\n");
-        expect(withAssignmentsOf(withValues(text, { CONVEX_URL: value }), text, ["CONVEX_URL"])).toBe(text);
+        expect(restoreAssignments(replaceEnvValues(text, { CONVEX_URL: value }), text, ["CONVEX_URL"])).toBe(text);
       },
     ),
   );
 });
 
 test("another editor's change is kept when a key is reverted", () => {
-  expect(withAssignmentsOf("NEW=1\nCONVEX_URL=http://new\n", "CONVEX_URL='http://old' # here\n", ["CONVEX_URL"])).toBe(
+  expect(restoreAssignments("NEW=1\nCONVEX_URL=http://new\n", "CONVEX_URL='http://old' # here\n", ["CONVEX_URL"])).toBe(
     "NEW=1\nCONVEX_URL='http://old' # here\n",
   );
-  expect(() => withAssignmentsOf("A=1\n", "CONVEX_URL=x\n", ["CONVEX_URL"])).toThrow(/CONVEX_URL.*\b0\b.*\b1\b/);
+  expect(() => restoreAssignments("A=1\n", "CONVEX_URL=x\n", ["CONVEX_URL"])).toThrow(/CONVEX_URL.*\b0\b.*\b1\b/);
 });

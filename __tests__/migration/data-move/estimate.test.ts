@@ -1,11 +1,11 @@
 /** The estimate of the trading halt, against the halt of a move in memory whose operations take time. */
 import { Duration } from "../../../contracts/units";
-import { estimateBytes } from "../../../scripts/data/convex/size";
-import { estimateHalt, type HaltEstimate, type Measurement } from "../../../scripts/migration/data-move/estimate";
-import type { Entry } from "../../../scripts/migration/data-move/journal";
+import { estimateSnapshotBytes } from "../../../scripts/data/convex/size";
+import { estimateHalt, type HaltEstimate, type MoveMeasurement } from "../../../scripts/migration/data-move/estimate";
+import type { JournalEntry } from "../../../scripts/migration/data-move/journal";
 import { readMeasurements } from "../../../scripts/migration/data-move/measurements";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
-import type { MoveStatus } from "../../../scripts/migration/data-move/text";
+import type { MoveStatus } from "../../../scripts/migration/data-move/status";
 import type { Claim } from "../../../scripts/procedure/claim-store";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
 import { MemoryJournal, options } from "./drive";
@@ -50,7 +50,7 @@ test("without a measurement every step has a reference rate, and follows the siz
 });
 
 test("the newest measurement of a step counts, unless it was of far less data", () => {
-  const measurements: Measurement[] = [
+  const measurements: MoveMeasurement[] = [
     { move: "tiny", size: convex(0.01), seconds: { import: 5 } },
     { move: "empty", size: convex(0), seconds: { import: 0 } },
     { move: "stopped early", size: convex(2), seconds: { trial: 1_000 } },
@@ -89,7 +89,7 @@ test("a size that cannot be read is reported, and does not stop the move", async
 
 test("a journal without estimates, as earlier releases wrote it, provides measurements for the steps that ran once", () => {
   const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
-  const entries: Entry[] = [
+  const entries: JournalEntry[] = [
     { at: at(0), event: "done", step: "trial", facts: { seconds: 30 } },
     { at: at(0), event: "begin", step: "export" },
     { at: at(40), event: "done", step: "export", facts: { tables: [{ bytes: 700 }], files: { bytes: 300 } } },
@@ -137,5 +137,5 @@ test("the size of a Convex is one page per table times its count, plus its files
   };
   const line = Buffer.byteLength('{"n":12,"raw":{"$bytes":"AAAA"},"text":"é"}\n');
   const counts = new Map(Object.entries({ trades: 1_000_000, emptied: 5 }));
-  expect([await estimateBytes(instance, counts), read]).toEqual([line * 1_000_000 + 7, 100]);
+  expect([await estimateSnapshotBytes(instance, counts), read]).toEqual([line * 1_000_000 + 7, 100]);
 });

@@ -1,12 +1,12 @@
 /** The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies. */
 import type { Halt } from "../../../runtime/guardian/halt-record";
 import { createHash } from "node:crypto";
-import { TIMESCALE_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
-import { setsKey } from "../../../scripts/migration/data-move/env-file";
+import { TIMESCALE_URL_VARIABLE, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
+import { hasAssignment } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import type { Clock, ConvexSide, Evidence, World } from "../../../scripts/migration/data-move/world";
+import type { Clock, ConvexSide, MoveEvidence, MoveWorld } from "../../../scripts/migration/data-move/world";
 import { TradingImpossible, type KillSwitch } from "../../../scripts/systems/app/trading";
-import type { Writer } from "../../../scripts/systems/legacy/types";
+import type { WriterProcess } from "../../../scripts/systems/legacy/types";
 import type { SnapshotReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
 import { environment as example } from "../../jobs/worked-example";
@@ -54,7 +54,7 @@ export interface ConvexState {
 }
 
 export interface State {
-  running: Record<Writer, boolean>;
+  running: Record<WriterProcess, boolean>;
   files: Record<string, string>;
   source: ConvexState;
   target: ConvexState;
@@ -62,7 +62,7 @@ export interface State {
   /** The operator's trading halt, as stored in Consul. */
   halt?: Halt;
   openOrders: number;
-  evidence: Evidence;
+  evidence: MoveEvidence;
   /** The holder of the Consul lock. */
   lock: string | undefined;
   owners: { worker: string | undefined; traffic: string | undefined };
@@ -95,12 +95,12 @@ export function startState(): State {
   };
 }
 
-export class FakeWorld implements World {
+export class FakeWorld implements MoveWorld {
   readonly calls: string[] = [];
   readonly said: string[] = [];
   /** Files of the operator's machine. */
   readonly disk = new Map<string, Rows>();
-  readonly world: World;
+  readonly world: MoveWorld;
   /** Variables that systemd or a shell passed to the processes, in addition to their env files. */
   readonly processVariables: Record<string, string> = {};
   /** Ids of completed imports. */
@@ -113,11 +113,11 @@ export class FakeWorld implements World {
     importChanges?: string;
     exportDamaged?: boolean;
     strangerWrites?: boolean;
-    comesBack?: Writer;
+    comesBack?: WriterProcess;
     workerWritesNothing?: boolean;
     ordersStay?: boolean;
-    otherPid?: Writer;
-    stranger?: Writer;
+    otherPid?: WriterProcess;
+    stranger?: WriterProcess;
     hidesEnvironment?: boolean;
     unready?: string[];
     unwritableKeys?: string[];
@@ -133,14 +133,14 @@ export class FakeWorld implements World {
   /** While true, no call or write has any effect, so the code's error handling leaves no trace. */
   dead = false;
   private time = Date.parse("2026-02-01T12:00:00Z");
-  readonly host: World["host"];
-  readonly api: World["api"];
+  readonly host: MoveWorld["host"];
+  readonly api: MoveWorld["api"];
   readonly source: ConvexSide;
   readonly target: ConvexSide;
-  readonly snapshots: World["snapshots"];
-  readonly keys: World["keys"];
-  readonly app: World["app"];
-  timescale: World["timescale"];
+  readonly snapshots: MoveWorld["snapshots"];
+  readonly keys: MoveWorld["keys"];
+  readonly app: MoveWorld["app"];
+  timescale: MoveWorld["timescale"];
   readonly clock: Clock;
 
   constructor(readonly state: State = startState()) {
@@ -168,7 +168,7 @@ export class FakeWorld implements World {
       },
       envValues: async (path, keys) =>
         Object.fromEntries(
-          keys.flatMap((key) => (setsKey(state.files[path], key) ? [[key, this.envValue(path, key)!]] : [])),
+          keys.flatMap((key) => (hasAssignment(state.files[path], key) ? [[key, this.envValue(path, key)!]] : [])),
         ),
       stop: async (writer) => void (this.faults.comesBack === writer || (state.running[writer] = false)),
       start: async (writers) => {
@@ -316,9 +316,9 @@ export class FakeWorld implements World {
   }
 
   private writer(
-    name: Writer,
-  ): World["host"] extends { inspect(): Promise<infer S> }
-    ? S extends { writers: Readonly<Record<Writer, infer W>> }
+    name: WriterProcess,
+  ): MoveWorld["host"] extends { inspect(): Promise<infer S> }
+    ? S extends { writers: Readonly<Record<WriterProcess, infer W>> }
       ? W
       : never
     : never {
@@ -344,7 +344,7 @@ export class FakeWorld implements World {
   private fromFiles(): Record<string, string> {
     return Object.fromEntries(
       [...SETTINGS.envFiles].reverse().flatMap((path) =>
-        [TIMESCALE_KEY, ...TIMESCALE_SWITCHES].flatMap((key) => {
+        [TIMESCALE_URL_VARIABLE, ...TIMESCALE_SWITCHES].flatMap((key) => {
           const value = this.envValue(path, key);
           return value ? [[key, value] as const] : [];
         }),

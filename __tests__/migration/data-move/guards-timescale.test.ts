@@ -1,5 +1,5 @@
 /** Tests the guards of a move that includes the database of TIMESCALE_URL, each with the defect that it must catch. */
-import { RL_OPS_KEY, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
+import { TRADING_STORE_VARIABLE, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
 import { problems } from "./drive";
 import { FakeWorld, NEW_URL } from "./fake-world";
 import { moved, Operator, stops } from "./operator";
@@ -168,7 +168,7 @@ describe("the database of TIMESCALE_URL", () => {
     const missing = "pg_dump is not on the legacy host";
     const world = timescaleWorld();
     Object.assign(world.timescale!, { check: async () => [missing] });
-    expect(await problems(() => undefined, { switchesOn: [RL_OPS_KEY] }, world)).toEqual([missing]);
+    expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, world)).toEqual([missing]);
   });
 });
 
@@ -177,8 +177,10 @@ test("legacy's switches and the platform's are equal, or nothing is moved", asyn
   expect(told.map((text) => TIMESCALE_SWITCHES.filter((key) => text.includes(key)))).toEqual(
     TIMESCALE_SWITCHES.map((key) => [key]),
   );
-  expect(await problems(() => undefined, { switchesOn: [RL_OPS_KEY] }, timescaleWorld())).toEqual([]);
-  expect(await problems(() => undefined, {}, timescaleWorld())).toEqual([expect.stringContaining(RL_OPS_KEY)]);
+  expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, timescaleWorld())).toEqual([]);
+  expect(await problems(() => undefined, {}, timescaleWorld())).toEqual([
+    expect.stringContaining(TRADING_STORE_VARIABLE),
+  ]);
 });
 
 test("rows in the platform's own database are replaced only on request, and are saved first", async () => {

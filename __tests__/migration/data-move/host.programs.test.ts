@@ -18,8 +18,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { importsFromHost } from "../../../scripts/migration/data-move/world/host-convex";
-import { legacyHost, type HostCommands } from "../../../scripts/systems/legacy/host";
+import { createHostImportsReader } from "../../../scripts/migration/data-move/world/host-convex";
+import { createLegacyHostClient, type HostCommands } from "../../../scripts/systems/legacy/host";
 
 // Starting a shell can take a second on a busy machine.
 
@@ -44,7 +44,7 @@ const run = async (script: string): Promise<string[]> => {
 };
 
 const host = (commands: Partial<HostCommands> = {}) =>
-  legacyHost(
+  createLegacyHostClient(
     {
       checkout,
       pidFiles: { worker: ".pids/backend-jobs.pid", api: ".pids/backend-api.pid" },
@@ -266,7 +266,7 @@ describe("a Convex queried from the host", () => {
     await new Promise((done) => server.once("listening", done));
     try {
       const { port } = server.address() as AddressInfo;
-      const ids = await importsFromHost({ checkout, adminKey: async () => 'an "odd\\key|01ab', run })(
+      const ids = await createHostImportsReader({ checkout, adminKey: async () => 'an "odd\\key|01ab', run })(
         `http://127.0.0.1:${port}`,
       );
       return { ids, asked };
@@ -301,9 +301,9 @@ describe("a Convex queried from the host", () => {
   });
 
   test("is an error when it is unreachable", async () => {
-    await expect(importsFromHost({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9")).rejects.toThrow(
-      /curl: \(7\)/,
-    );
+    await expect(
+      createHostImportsReader({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9"),
+    ).rejects.toThrow(/curl: \(7\)/);
   });
 });
 

@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "../../properties";
-import { JournalFile, lockMoves, moveId, moves } from "../../../scripts/migration/data-move/journal";
+import { JournalFile, lockMoves, createMoveId, listMoveIds } from "../../../scripts/migration/data-move/journal";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "journal-"))));
@@ -55,11 +55,11 @@ test("a damaged line in the middle is refused, with its location", () => {
 });
 
 test("moves are listed by time, and other entries are left out", () => {
-  for (const id of [moveId(new Date("2026-02-01T00:00:00Z")), moveId(new Date("2025-12-31T23:59:59Z"))])
+  for (const id of [createMoveId(new Date("2026-02-01T00:00:00Z")), createMoveId(new Date("2025-12-31T23:59:59Z"))])
     new JournalFile(join(folder, id)).append(START);
   lockMoves(folder)();
-  expect(moves(folder)).toEqual(["20251231T235959Z", "20260201T000000Z"]);
-  expect(moves(join(folder, "none"))).toEqual([]);
+  expect(listMoveIds(folder)).toEqual(["20251231T235959Z", "20260201T000000Z"]);
+  expect(listMoveIds(join(folder, "none"))).toEqual([]);
 });
 
 test("a second command is locked out while the first is alive, and a dead command's lock is taken over", () => {

@@ -7,7 +7,7 @@ import { isOn, STORE_SWITCHES } from "../../../contracts/app-store";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { moveCommands } from "../../../scripts/migration/data-move/command";
-import type { MoveStatus } from "../../../scripts/migration/data-move/text";
+import type { MoveStatus } from "../../../scripts/migration/data-move/status";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { environment as production } from "../../jobs/worked-example";

@@ -1,7 +1,7 @@
 import fc from "../../properties";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal, thawBegan } from "../../../scripts/migration/data-move/state";
-import { PLAN } from "../../../scripts/migration/data-move/plan";
+import { replayJournal, hasThawStarted } from "../../../scripts/migration/data-move/state";
+import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./drive";
 import { FakeWorld, Killed, KEPT_LINE, NEW_URL } from "./fake-world";
 import { Operator } from "./operator";
@@ -126,7 +126,7 @@ describe("a killed move resumes", () => {
           await performMove(options(world, journal)).catch((error: unknown) => {
             if (!(error instanceof Killed)) throw error;
           });
-          fc.pre(!thawBegan(replayJournal(journal.entries())));
+          fc.pre(!hasThawStarted(replayJournal(journal.entries())));
           revive(world, journal);
           world.killAt = undoDies === null ? undefined : { call: world.calls.length + undoDies, after: undoAfter };
           await undoThroughDeath(world, journal);
@@ -146,7 +146,7 @@ describe("a killed move resumes", () => {
       await performMove(options(world, journal)).catch((error: unknown) => {
         if (!(error instanceof Killed)) throw error;
       });
-      if (thawBegan(replayJournal(journal.entries()))) continue;
+      if (hasThawStarted(replayJournal(journal.entries()))) continue;
       revive(world, journal);
       await undoMove(options(world, journal), false);
       expect({ entry, state: settled(world) }).toEqual({ entry, state: start });
@@ -195,7 +195,7 @@ test("a finished move is undone even if the undo is killed, and the new writes a
 test("an interrupt stops the move between two steps, and the journal matches the actual state", async () => {
   const [world, stop] = [new FakeWorld(), new AbortController()];
   const journal = new MemoryJournal(world);
-  const { title } = PLAN.find(({ id }) => id === "announce")!;
+  const { title } = MOVE_STEPS.find(({ id }) => id === "announce")!;
   const said = (line: string): void => void (line.includes(title) && stop.abort());
   await expect(performMove(options(world, journal, { signal: stop.signal, say: said }))).rejects.toThrow(/abort/i);
   expect(replayJournal(journal.entries()).done.has("announce")).toBe(true);
@@ -203,6 +203,6 @@ test("an interrupt stops the move between two steps, and the journal matches the
 });
 
 test("step ids are unique, and the freeze and thaw phases are each contiguous", () => {
-  expect(new Set(PLAN.map(({ id }) => id)).size).toBe(PLAN.length);
-  expect(PLAN.map(({ phase }) => phase).join(" ")).toMatch(/^(prepare ?)+(freeze ?)+(thaw ?)+$/);
+  expect(new Set(MOVE_STEPS.map(({ id }) => id)).size).toBe(MOVE_STEPS.length);
+  expect(MOVE_STEPS.map(({ phase }) => phase).join(" ")).toMatch(/^(prepare ?)+(freeze ?)+(thaw ?)+$/);
 });

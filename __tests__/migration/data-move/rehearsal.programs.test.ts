@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Duration, Size } from "../../../contracts/units";
 import { Exchange } from "../../../lab/doubles/exchange/app";
-import { envFile, legacyEnvironment } from "../../../lab/doubles/legacy/environment";
+import { formatEnvFile, legacyEnvironment } from "../../../lab/doubles/legacy/environment";
 import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 import { convexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
@@ -18,15 +18,15 @@ import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import { validate } from "../../../scripts/migration/data-move/steps/data";
+import { validateStep } from "../../../scripts/migration/data-move/steps/data";
 import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
-import type { Evidence, World } from "../../../scripts/migration/data-move/world";
-import { legacyApi } from "../../../scripts/systems/app/trading";
-import { appSource } from "../../../scripts/migration/data-move/world/app-source";
-import { checkedSnapshots } from "../../../scripts/migration/data-move/world/checked-snapshots";
-import { convexSide } from "../../../scripts/migration/data-move/world/convex-side";
-import { importsFromHost } from "../../../scripts/migration/data-move/world/host-convex";
-import { legacyHost } from "../../../scripts/systems/legacy/host";
+import type { MoveEvidence, MoveWorld } from "../../../scripts/migration/data-move/world";
+import { createLegacyApiClient } from "../../../scripts/systems/app/trading";
+import { resolveAppSource } from "../../../scripts/migration/data-move/world/app-source";
+import { createCachingValidator } from "../../../scripts/migration/data-move/world/snapshot-validator";
+import { createConvexSide } from "../../../scripts/migration/data-move/world/convex-side";
+import { createHostImportsReader } from "../../../scripts/migration/data-move/world/host-convex";
+import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
 import { environment as example } from "../../jobs/worked-example";
@@ -71,7 +71,7 @@ async function serveExchange(): Promise<Server> {
     request.on("data", (chunk: Buffer) => chunks.push(chunk));
     request.on("end", async () => {
       const body = Buffer.concat(chunks);
-      const answer = await exchange.answer(
+      const answer = await exchange.handle(
         new Request(`http://exchange${request.url}`, {
           method: request.method,
           headers: request.headers as Record<string, string>,
@@ -95,11 +95,11 @@ describeWithBun("a move between two doubles of Convex", () => {
   let source: Process;
   let target: Process;
   let exchange: Server;
-  let world: World;
+  let world: MoveWorld;
   let settings: MoveSettings;
-  let evidence: Evidence = { verdict: undefined, record: undefined };
+  let evidence: MoveEvidence = { verdict: undefined, record: undefined };
   const stop = new AbortController();
-  const check = checkedSnapshots({});
+  const check = createCachingValidator({});
 
   const access = (side: "legacy" | "nomad", process: Process): ConvexAccess => ({
     side,
@@ -108,7 +108,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     instanceName: async () => "tv-goldviewfx",
   });
   const opened = (side: "legacy" | "nomad", process: Process) =>
-    convexSide(
+    createConvexSide(
       {
         instance: new ConvexInstance(access(side, process)),
         cli: convexCli(access(side, process), { variables: globalThis.process.env }),
@@ -158,10 +158,10 @@ describeWithBun("a move between two doubles of Convex", () => {
       },
       "0".repeat(64),
     );
-    writeFileSync(join(checkout, "backend/.env"), `# by hand\n${envFile(backend)}`, { mode: 0o600 });
+    writeFileSync(join(checkout, "backend/.env"), `# by hand\n${formatEnvFile(backend)}`, { mode: 0o600 });
     for (const script of ["one-process.sh", "start-worker.sh"]) chmodSync(join(checkout, "scripts", script), 0o755);
 
-    const host = legacyHost(
+    const host = createLegacyHostClient(
       {
         checkout,
         pidFiles: { worker: ".pids/backend-jobs.pid", api: ".pids/backend-api.pid" },
@@ -175,7 +175,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     const [from, to] = [opened("legacy", source), opened("nomad", target)];
     world = {
       host,
-      api: legacyApi(
+      api: createLegacyApiClient(
         `http://127.0.0.1:${apiPort}`,
         async () => (await host.envValues("backend/.env", ["API_TOKEN"])).API_TOKEN,
       ),
@@ -196,12 +196,12 @@ describeWithBun("a move between two doubles of Convex", () => {
         hold: (move) => claimsIn(kv).take("data-move", move),
         end: (move) => claimsIn(kv).end(move),
       },
-      app: await appSource(
+      app: await resolveAppSource(
         { from: "folder", folder: "lab/convex-app" },
         { cache: join(folder, "cache"), variables: process.env },
       ),
       timescale: undefined,
-      importsFromHost: importsFromHost({ checkout, adminKey: async () => target.key(), run: runAt(folder) }),
+      importsFromHost: createHostImportsReader({ checkout, adminKey: async () => target.key(), run: runAt(folder) }),
       announce: async () => undefined,
       clock: { now: () => new Date(), wait: (ms) => new Promise((done) => setTimeout(done, ms)) },
     };
@@ -287,7 +287,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     const before = readFileSync(join(checkout, "backend/.env"), "utf8");
     const interrupted = new AbortController();
     const first = mover("m1", {
-      say: (line) => void (line.includes(validate.title) && interrupted.abort()),
+      say: (line) => void (line.includes(validateStep.title) && interrupted.abort()),
       signal: interrupted.signal,
     });
     await expect(performMove(first)).rejects.toThrow();

@@ -5,7 +5,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
-import { timescale } from "../../../scripts/migration/data-move/world/timescale";
+import { createTimescaleMover } from "../../../scripts/migration/data-move/world/timescale";
 import { libpqVariables } from "../../../scripts/systems/legacy/psql";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
@@ -53,8 +53,8 @@ described("with a Postgres of this machine", () => {
     return stdout.split("\n").filter(Boolean);
   };
   const moved = (database = "legacy", named = "legacy") =>
-    timescale({
-      named: { host: "127.0.0.1", port: port(number), database: named, schema: "public" },
+    createTimescaleMover({
+      settings: { host: "127.0.0.1", port: port(number), database: named, schema: "public" },
       checkout: folder,
       sourceUrl: async () => url(database),
       targetUrl: async () => url("platform"),
@@ -198,8 +198,8 @@ described("with a Postgres of this machine", () => {
   });
 
   test("an unreachable database is reported without its password", async () => {
-    const problems = await timescale({
-      named: { host: "127.0.0.1", port: port(number), database: "none", schema: "public" },
+    const problems = await createTimescaleMover({
+      settings: { host: "127.0.0.1", port: port(number), database: "none", schema: "public" },
       checkout: folder,
       sourceUrl: async () => `postgres://gvfx:s3cret@127.0.0.1:${number}/none`,
       targetUrl: async () => url("platform"),

@@ -5,7 +5,7 @@
  * GVFX_ORDERS: how many orders are tried (default 200; CI tries 1000).
  */
 import fc from "../../properties";
-import type { StoredMove } from "../../../scripts/migration/data-move/last-move";
+import type { StoredMove } from "../../../scripts/migration/data-move/stored-moves";
 import { Machines } from "./machines";
 import { Processes, type Fate } from "./processes";
 

@@ -2,17 +2,21 @@
  * One legacy host, one Consul, one ledger and two Convexes, shared by the real procedures: the data move and the
  * cutover see the same state. The legacy worker does not use the lease, which is the case that can go wrong.
  */
-import type { Direction } from "../../../scripts/migration/cutover/entry";
+import type { Direction } from "../../../scripts/migration/cutover/ledger-entry";
 import { runCutover } from "../../../scripts/migration/cutover/procedure";
-import { CUTOVER } from "../../../scripts/migration/cutover/half-done";
+import { CUTOVER_CLAIM_ID } from "../../../scripts/migration/cutover/half-done";
 import type { Ledger } from "../../../scripts/migration/cutover/ledger";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import type { LegacyProcess } from "../../../scripts/migration/cutover/world";
-import { dataBack } from "../../../scripts/migration/cutover/world/data-move";
-import { releaseEndedMoves, lastMove, type StoredMove } from "../../../scripts/migration/data-move/last-move";
+import { undoDataMove } from "../../../scripts/migration/cutover/world/data-move";
+import {
+  releaseEndedMoveClaims,
+  findLastMove,
+  type StoredMove,
+} from "../../../scripts/migration/data-move/stored-moves";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import type { World } from "../../../scripts/migration/data-move/world";
+import type { MoveWorld } from "../../../scripts/migration/data-move/world";
 import { Claims, type HeldClaim, type ClaimKind } from "../../../scripts/procedure/claims";
 import { KEY, MemoryKv } from "../../procedure/memory-kv";
 import { inputs } from "../cutover/core";
@@ -126,10 +130,10 @@ export class Machines {
 
   /** Runs `gvfx data move`, with --resume if a move is unfinished. */
   async move(process: Process, processes: Processes, kept: StoredMove[]): Promise<void> {
-    const last = lastMove(kept);
+    const last = findLastMove(kept);
     const state = last && replayJournal(last.journal.entries()).state;
     if (kept.some(({ id }) => this.claims.some((claim) => claim.id === id)) && state !== "open" && state !== "undoing")
-      return releaseEndedMoves(kept, this.claimsOf(process, processes));
+      return releaseEndedMoveClaims(kept, this.claimsOf(process, processes));
     if (last && state === "undoing") return undoMove(await this.mover(process, processes, last), false);
     if (last && state === "open") return performMove(await this.mover(process, processes, last));
     const id = `m${++this.moveNumber}`;
@@ -140,7 +144,7 @@ export class Machines {
 
   /** Runs `gvfx data move undo`, with --give-up-new-writes if that is required. */
   async undo(process: Process, processes: Processes, kept: readonly StoredMove[]): Promise<void> {
-    const last = lastMove(kept);
+    const last = findLastMove(kept);
     if (last && replayJournal(last.journal.entries()).state !== "undone")
       await undoMove(await this.mover(process, processes, last), true);
   }
@@ -153,7 +157,7 @@ export class Machines {
   ): Promise<MoveRunOptions> {
     const { legacy } = this;
     const keys = { ...pick(process.seen(legacy.keys)), hold };
-    const world: World = {
+    const world: MoveWorld = {
       host: process.seen(legacy.host),
       api: process.seen(legacy.api),
       source: process.seen(legacy.source),
@@ -187,12 +191,14 @@ export class Machines {
         evidence: { dataMove: this.legacy.state.evidence.verdict ?? "none" },
       }),
     );
-    if ("problems" in planned) return planned.atItsEnd ? this.claimsOf(process, processes).end(CUTOVER) : undefined;
+    if ("problems" in planned)
+      return planned.atItsEnd ? this.claimsOf(process, processes).end(CUTOVER_CLAIM_ID) : undefined;
     const world = this.cutoverWorld(process, processes, kept);
     await runCutover({
       plan: planned.plan,
       ledger: this.ledgerOf(process, processes),
-      claim: () => this.claimsOf(process, processes).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),
+      claim: () =>
+        this.claimsOf(process, processes).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),
       world,
       steps: all,
       triggers: world.triggers,
@@ -257,11 +263,11 @@ export class Machines {
     Object.assign(view, {
       dataMove: async () => ({ verdict: state.evidence.verdict, snapshot: "legacy.zip" }),
       dataBack: () =>
-        dataBack({
+        undoDataMove({
           folder: "/moves",
-          kept,
+          storedMoves: kept,
           evidence: async () => state.evidence,
-          mover: (move) => this.mover(process, processes, move, async () => NO_CLAIM),
+          openMove: (move) => this.mover(process, processes, move, async () => NO_CLAIM),
           commands: { status: "gvfx data move status", undo: "gvfx data move undo" },
         }),
     });
@@ -298,7 +304,7 @@ const pick = ({
   setEvidence,
   end,
   unwritable,
-}: World["keys"]): Omit<World["keys"], "hold"> => ({
+}: MoveWorld["keys"]): Omit<MoveWorld["keys"], "hold"> => ({
   end,
   unwritable,
   owners,

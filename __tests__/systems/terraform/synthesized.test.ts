@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { synthesizeCached } from "../../../scripts/systems/terraform/synthesized";
+import { synthesizeCached } from "../../../scripts/systems/terraform/synth-cache";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { environment } from "../../jobs/worked-example";
 

@@ -13,10 +13,10 @@ export interface Reset extends Rewrite {
   readonly reason: string;
 }
 
-const JOIN = "Nomad refuses it beside the platform's server_join";
-const LEFTOVER_TLS = "it would take effect with TLS, which the platform configures";
-const LEFTOVER_VAULT = "it would apply to the platform's Vault";
-const METRICS = "the rollout and the alerts read Nomad's metrics by their default names";
+const JOIN_CONFLICT_REASON = "Nomad refuses it beside the platform's server_join";
+const LEFTOVER_TLS_REASON = "it would take effect with TLS, which the platform configures";
+const LEFTOVER_VAULT_REASON = "it would apply to the platform's Vault";
+const METRIC_NAMES_REASON = "the rollout and the alerts read Nomad's metrics by their default names";
 
 /**
  * Resets that adoption applies to its copies of the operator's Nomad configuration files. The originals are not
@@ -24,9 +24,9 @@ const METRICS = "the rollout and the alerts read Nomad's metrics by their defaul
  */
 export const RESETS: readonly Reset[] = [
   { match: /^leave_on_(interrupt|terminate)=/, value: "false", reason: "a restart must not remove a voter" },
-  { match: /^server\.(start_join|retry_join)=/, value: "[]", reason: JOIN },
-  { match: /^(server|client)\.server_join\.start_join=/, value: "[]", reason: JOIN },
-  { match: /^server\.retry_interval=/, value: '""', reason: JOIN },
+  { match: /^server\.(start_join|retry_join)=/, value: "[]", reason: JOIN_CONFLICT_REASON },
+  { match: /^(server|client)\.server_join\.start_join=/, value: "[]", reason: JOIN_CONFLICT_REASON },
+  { match: /^server\.retry_interval=/, value: '""', reason: JOIN_CONFLICT_REASON },
   { match: /^(server|client)\.(server_join\.)?retry_max=/, value: "0", reason: "an agent must keep trying to join" },
   { match: /^server\.enabled_schedulers=/, value: "[]", reason: "the platform's jobs need all schedulers" },
   { match: /^server\.num_schedulers=0$/, value: "1", reason: "any two servers must be able to schedule" },
@@ -36,18 +36,18 @@ export const RESETS: readonly Reset[] = [
   {
     match: /^tls\.(verify_https_client|verify_server_hostname|rpc_upgrade_mode)=/,
     value: "false",
-    reason: LEFTOVER_TLS,
+    reason: LEFTOVER_TLS_REASON,
   },
-  { match: /^tls\.(tls_cipher_suites|tls_min_version)=/, value: '""', reason: LEFTOVER_TLS },
+  { match: /^tls\.(tls_cipher_suites|tls_min_version)=/, value: '""', reason: LEFTOVER_TLS_REASON },
   {
     match: /^vault\.(namespace|create_from_role|ca_file|ca_path|cert_file|key_file|tls_server_name)=/,
     value: '""',
-    reason: LEFTOVER_VAULT,
+    reason: LEFTOVER_VAULT_REASON,
   },
-  { match: /^vault\.tls_skip_verify=/, value: "false", reason: LEFTOVER_VAULT },
-  { match: /^telemetry\.use_node_name=/, value: "false", reason: METRICS },
-  { match: /^telemetry\.filter_default=/, value: "true", reason: METRICS },
-  { match: /^telemetry\.prefix_filter=/, value: "[]", reason: METRICS },
+  { match: /^vault\.tls_skip_verify=/, value: "false", reason: LEFTOVER_VAULT_REASON },
+  { match: /^telemetry\.use_node_name=/, value: "false", reason: METRIC_NAMES_REASON },
+  { match: /^telemetry\.filter_default=/, value: "true", reason: METRIC_NAMES_REASON },
+  { match: /^telemetry\.prefix_filter=/, value: "[]", reason: METRIC_NAMES_REASON },
 ];
 
 /** Placeholder that replaces a secret value in the output of the adoption survey. */

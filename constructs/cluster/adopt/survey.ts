@@ -61,9 +61,11 @@ const { nomadHttp, nomadRpc, nomadSerf } = CLUSTER_PORTS;
  * Shell functions that query the former Nomad agent's API. Nodes have no jq, so they rely on `?pretty`, which prints
  * one value per line.
  */
-const FORMER_API = loadShellScript("constructs/cluster/adopt/former-agent-api.sh", { HTTP_PORT: nomadHttp });
+const FORMER_AGENT_API_FUNCTIONS = loadShellScript("constructs/cluster/adopt/former-agent-api.sh", {
+  HTTP_PORT: nomadHttp,
+});
 
-const CHECKS = loadShellScript("constructs/cluster/adopt/survey.sh", {
+const ADOPTION_CHECK_FUNCTIONS = loadShellScript("constructs/cluster/adopt/survey.sh", {
   REPLACED_FLAGS,
   OLDEST_VERSION,
   HTTP_PORT: nomadHttp,
@@ -79,7 +81,7 @@ const CHECKS = loadShellScript("constructs/cluster/adopt/survey.sh", {
  * Defines the read-only shell function `survey`, which reports whether the existing Nomad cluster can be adopted.
  * Requires root, and the former agent's PID in `$former` (see `former_agent`).
  */
-export const SURVEY = FORMER_API + CONFIG_READER + SETTINGS + CHECKS;
+export const SURVEY = FORMER_AGENT_API_FUNCTIONS + CONFIG_READER + SETTINGS + ADOPTION_CHECK_FUNCTIONS;
 
 /**
  * Defines the shell function `refuse_unadoptable`, which exits with an error if the node's Nomad agent cannot be

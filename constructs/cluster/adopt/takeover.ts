@@ -8,17 +8,19 @@ import { KILL_AGENT, ROLLBACK } from "./rollback";
 import { SWITCH } from "./switch";
 import { TRIAL } from "./trial";
 
-const KEEP = loadShellScript("constructs/cluster/adopt/backup.sh", { ROLLBACK: ROLLBACK.trim() });
+const BACKUP_FUNCTIONS = loadShellScript("constructs/cluster/adopt/backup.sh", { ROLLBACK: ROLLBACK.trim() });
 
 /**
  * Defines the shell function `carry_over`, which copies the former agent's configuration files with RESETS applied. The
  * new agent reads the copies first, then the platform's files. A plugin block completely replaces an earlier one, so
  * `carry_over` merges the Docker plugin's block itself.
  */
-const CARRY_OVER = loadShellScript("constructs/cluster/adopt/carry-over.sh", { IMAGE_DELAY: IMAGE_DELAY.toString() });
+const CONFIG_CARRY_OVER_FUNCTIONS = loadShellScript("constructs/cluster/adopt/carry-over.sh", {
+  IMAGE_DELAY: IMAGE_DELAY.toString(),
+});
 
 /**
  * All shell functions that take over an existing Nomad agent: backup, configuration copy, trial start and switch.
  * Requires SURVEY, BUNDLE_FILES and the variables of `applySettings`.
  */
-export const TAKEOVER = [KILL_AGENT, KEEP, CARRY_OVER, TRIAL, SWITCH].join("");
+export const TAKEOVER = [KILL_AGENT, BACKUP_FUNCTIONS, CONFIG_CARRY_OVER_FUNCTIONS, TRIAL, SWITCH].join("");

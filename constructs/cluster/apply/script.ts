@@ -80,7 +80,7 @@ export const APPLY_TIMINGS: ApplyTimings = {
   poll: Duration.seconds(2),
 };
 
-function list(name: string, lines: readonly string[]): string {
+function formatListFunction(name: string, lines: readonly string[]): string {
   return lines.length === 0 ? `${name}() { :; }` : `${name}() {\n  cat <<'END'\n${lines.join("\n")}\nEND\n}`;
 }
 
@@ -167,18 +167,18 @@ export function applySettings(
     node.role === "app" ? VOLUME_JOBS.map((job) => root + volumeFolder(node.spec.volumesRoot, hostVolume(job))) : [];
   return [
     ...formatSettings(settings),
-    list(
+    formatListFunction(
       "others",
       nodes.filter((n) => n.name !== node.name).map((n) => `${n.name} ${n.address}`),
     ),
-    list("volumes", volumes),
+    formatListFunction("volumes", volumes),
   ].join("\n");
 }
 
 /** Shell fragment that defines `say` and `fail`, and re-executes the script as root. Requires `$node`. */
 export const AS_ROOT = loadShellScript("constructs/cluster/apply/as-root.sh");
 
-const WORKSPACE = String.raw`
+const TEMP_DIRECTORY_SETUP = String.raw`
 work=$(mktemp -d)
 bundle=$staging/bundle
 trap 'rm -rf "$work" "$bundle" "$staging"-folder-*.sh' EXIT
@@ -188,7 +188,7 @@ trap 'exit 1' HUP INT TERM
 /** The part of the apply script that is the same on every node. */
 export const APPLY_BODY = [
   AS_ROOT,
-  WORKSPACE,
+  TEMP_DIRECTORY_SETUP,
   REFUSE_FOREIGN_NODE,
   INSTALL_PROGRAMS,
   BUNDLE_FILES,

@@ -1,5 +1,5 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const upsertBatch = writes;
-export const listByRange = reads;
-export const listOpenTimesByRange = reads;
+export const upsertBatch = placeholderMutation;
+export const listByRange = placeholderQuery;
+export const listOpenTimesByRange = placeholderQuery;

@@ -1,6 +1,6 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const upsertBatch = writes;
-export const latestTime = reads;
-export const latestSnapshot = reads;
-export const listByRange = reads;
+export const upsertBatch = placeholderMutation;
+export const latestTime = placeholderQuery;
+export const latestSnapshot = placeholderQuery;
+export const listByRange = placeholderQuery;

@@ -1,5 +1,5 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const upsertBatch = writes;
-export const latestTime = reads;
-export const listByRange = reads;
+export const upsertBatch = placeholderMutation;
+export const latestTime = placeholderQuery;
+export const listByRange = placeholderQuery;

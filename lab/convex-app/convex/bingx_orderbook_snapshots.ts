@@ -1,4 +1,4 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const insertOne = writes;
-export const latestTime = reads;
+export const insertOne = placeholderMutation;
+export const latestTime = placeholderQuery;

@@ -1,4 +1,4 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const write = writes;
-export const query = reads;
+export const write = placeholderMutation;
+export const query = placeholderQuery;

@@ -1,5 +1,5 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const ping = reads;
-export const reset = writes;
-export const seed = writes;
+export const ping = placeholderQuery;
+export const reset = placeholderMutation;
+export const seed = placeholderMutation;

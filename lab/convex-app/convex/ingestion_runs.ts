@@ -1,7 +1,7 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const startIfIdle = writes;
-export const create = writes;
-export const complete = writes;
-export const list = reads;
-export const latest = reads;
+export const startIfIdle = placeholderMutation;
+export const create = placeholderMutation;
+export const complete = placeholderMutation;
+export const list = placeholderQuery;
+export const latest = placeholderQuery;

@@ -1,8 +1,8 @@
-import { acts, reads, writes } from "./stand_in";
+import { placeholderAction, placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const storeTextFile = acts;
-export const storeBinaryFile = acts;
-export const getFileUrl = reads;
-export const deleteFile = writes;
+export const storeTextFile = placeholderAction;
+export const storeBinaryFile = placeholderAction;
+export const getFileUrl = placeholderQuery;
+export const deleteFile = placeholderMutation;
 // Returns a URL for uploading a file. Only the double has this function; the app does not.
-export const generateUploadUrl = writes;
+export const generateUploadUrl = placeholderMutation;

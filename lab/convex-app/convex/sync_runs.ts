@@ -1,5 +1,5 @@
-import { reads, writes } from "./stand_in";
+import { placeholderQuery, placeholderMutation } from "./stand_in";
 
-export const create = writes;
-export const complete = writes;
-export const list = reads;
+export const create = placeholderMutation;
+export const complete = placeholderMutation;
+export const list = placeholderQuery;

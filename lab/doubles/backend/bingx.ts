@@ -1,9 +1,9 @@
 /** BingX client that sends the same requests as the app's (backend/src/integrations/exchange/bingx_client.ts). */
 import { createHmac } from "node:crypto";
-import { symbolOf } from "./pairs";
+import { exchangeSymbol } from "./pairs";
 import type { BackendSettings } from "./settings";
 
-type Parameters = Readonly<Record<string, string | number | boolean>>;
+type QueryParameters = Readonly<Record<string, string | number | boolean>>;
 
 export interface OrderRequest {
   readonly pair: string;
@@ -29,16 +29,16 @@ interface OrderPayload {
   };
 }
 
-export class Bingx {
+export class BingxClient {
   constructor(
     private readonly settings: BackendSettings["exchange"],
     private readonly fetcher: typeof fetch = fetch,
   ) {}
 
   /** Fetches market data for a pair. @throws Error if the request fails or is rejected */
-  async quote<T>(path: string, pair: string, parameters: Parameters = {}): Promise<T> {
+  async quote<T>(path: string, pair: string, parameters: QueryParameters = {}): Promise<T> {
     const query = new URLSearchParams({
-      symbol: symbolOf(pair),
+      symbol: exchangeSymbol(pair),
       ...Object.fromEntries(Object.entries(parameters).map(([k, v]) => [k, String(v)])),
     });
     return this.send(`${path}?${query.toString()}`, {});
@@ -49,8 +49,8 @@ export class Bingx {
    * @throws Error if credentials are missing (as in the app), or if the request fails or is rejected
    */
   async placeOrder({ pair, side, quantity, clientOrderId, reduceOnly }: OrderRequest): Promise<string> {
-    const { order } = await this.signed<OrderPayload>("POST", {
-      symbol: symbolOf(pair),
+    const { order } = await this.sendSigned<OrderPayload>("POST", {
+      symbol: exchangeSymbol(pair),
       side: side === "long" ? "BUY" : "SELL",
       positionSide: side === "long" ? "LONG" : "SHORT",
       type: "MARKET",
@@ -61,11 +61,11 @@ export class Bingx {
     return order.orderId;
   }
 
-  async orderDetail(
+  async fetchOrderDetail(
     pair: string,
     id: { readonly orderId: string } | { readonly clientOrderId: string },
   ): Promise<OrderDetail> {
-    const { order } = await this.signed<OrderPayload>("GET", { symbol: symbolOf(pair), ...id });
+    const { order } = await this.sendSigned<OrderPayload>("GET", { symbol: exchangeSymbol(pair), ...id });
     return {
       orderId: order.orderId,
       status: order.status,
@@ -75,10 +75,10 @@ export class Bingx {
   }
 
   async cancelOrder(pair: string, orderId: string): Promise<void> {
-    await this.signed("DELETE", { symbol: symbolOf(pair), orderId });
+    await this.sendSigned("DELETE", { symbol: exchangeSymbol(pair), orderId });
   }
 
-  private signed<T>(method: "GET" | "POST" | "DELETE", parameters: Parameters): Promise<T> {
+  private sendSigned<T>(method: "GET" | "POST" | "DELETE", parameters: QueryParameters): Promise<T> {
     const { apiKey, secretKey, recvWindow } = this.settings;
     if (!apiKey || !secretKey) throw new Error("Missing BingX API credentials.");
     const entries = Object.entries({ ...parameters, timestamp: Date.now(), recvWindow }).sort(([a], [b]) =>

@@ -15,24 +15,25 @@ export const CRASH_AFTER_MS = 1_000;
  * Delay before the `half` fault begins. It exceeds the 10 s for which a deploy watches a new allocation, so the
  * allocation passes that check.
  */
-export const HALF_WELL_MS = 20_000;
+export const HALF_FAULT_DELAY_MS = 20_000;
 
 export function isFault(text: string | undefined): text is Fault {
   return (FAULTS as readonly (string | undefined)[]).includes(text);
 }
 
 /** Decides which requests fail because of the injected fault. */
-export class FaultyAnswers {
-  private late = 0;
+export class FaultInjector {
+  private requestsSinceFaultBegan = 0;
   constructor(
     private readonly fault: Fault,
     private readonly healthPath: string,
   ) {}
 
   /** Returns the injected error status for a request, or undefined if it should be handled normally. */
-  status(path: string, uptimeMs: number): 500 | 503 | undefined {
+  injectedStatus(path: string, uptimeMs: number): 500 | 503 | undefined {
     if (this.fault === "unhealthy" && path === this.healthPath) return 503;
-    if (this.fault === "half" && uptimeMs >= HALF_WELL_MS) return this.late++ % 2 === 0 ? 500 : undefined;
+    if (this.fault === "half" && uptimeMs >= HALF_FAULT_DELAY_MS)
+      return this.requestsSinceFaultBegan++ % 2 === 0 ? 500 : undefined;
     return undefined;
   }
 }

@@ -1,13 +1,13 @@
 /** Fetches market data feeds by REST and converts them to rows of the app's tables. */
 import { FEEDS, type Feed } from "../../../contracts/markets";
 
-import type { Bingx } from "./bingx";
+import type { BingxClient } from "./bingx";
 import type { Row, Store } from "./store";
 
-const SOURCE = "bingx_rest";
+const REST_SOURCE = "bingx_rest";
 /** Largest `limit` that the app requests, by kind of data. */
-const LIMITS = { candles: 500, trades: 1000, funding: 1000, depth: 50 } as const;
-const UNITS: Readonly<Record<string, number>> = {
+const REQUEST_LIMITS = { candles: 500, trades: 1000, funding: 1000, depth: 50 } as const;
+const INTERVAL_UNIT_MS: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
   d: 86_400_000,
@@ -15,12 +15,12 @@ const UNITS: Readonly<Record<string, number>> = {
   M: 2_592_000_000,
 };
 
-export const iso = (ms: number): string => new Date(ms).toISOString();
+export const toIsoTime = (ms: number): string => new Date(ms).toISOString();
 
 /** Converts an interval such as "1m" to milliseconds. A month has 30 days, as in the app. */
-export function intervalLength(interval: string): number {
+export function intervalToMs(interval: string): number {
   const match = /^(\d+)([mhdwM])$/.exec(interval);
-  return match ? Number(match[1]) * UNITS[match[2]] : 60_000;
+  return match ? Number(match[1]) * INTERVAL_UNIT_MS[match[2]] : 60_000;
 }
 
 interface Kline {
@@ -33,43 +33,52 @@ interface Kline {
 }
 
 /** Fetches a pair's candles as table rows. `endTime` is the latest open time to include. */
-export async function candleRows(
-  bingx: Bingx,
+export async function fetchCandleRows(
+  bingx: BingxClient,
   pair: string,
   interval: string,
   range: { readonly endTime?: number; readonly startTime?: number; readonly limit?: number } = {},
 ): Promise<Row[]> {
-  const { limit = LIMITS.candles, ...times } = range;
+  const { limit = REQUEST_LIMITS.candles, ...times } = range;
   const klines = await bingx.quote<Kline[]>("/openApi/swap/v3/quote/klines", pair, { interval, limit, ...times });
   return klines.map((k) => ({
     pair,
     interval,
-    open_time: iso(k.time),
-    close_time: iso(k.time + intervalLength(interval)),
+    open_time: toIsoTime(k.time),
+    close_time: toIsoTime(k.time + intervalToMs(interval)),
     open: Number(k.open),
     high: Number(k.high),
     low: Number(k.low),
     close: Number(k.close),
     volume: Number(k.volume),
     quote_volume: null,
-    source: SOURCE,
+    source: REST_SOURCE,
   }));
 }
 
 /** Fetches a feed's newest rows for a pair. @param limit number of trades or funding rates. @default the app's limit */
-type Reader = (bingx: Bingx, pair: string, limit?: number) => Promise<Row[]>;
+type FeedFetcher = (bingx: BingxClient, pair: string, limit?: number) => Promise<Row[]>;
 
 /** REST fetcher for each feed except candles, which also need an interval. */
-export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
+export const FEED_FETCHERS: Readonly<Record<Exclude<Feed, "candles">, FeedFetcher>> = {
   orderbook: async (bingx, pair) => {
     const { bids, asks, T } = await bingx.quote<{ bids: unknown[]; asks: unknown[]; T: number }>(
       "/openApi/swap/v2/quote/depth",
       pair,
-      { limit: LIMITS.depth },
+      { limit: REQUEST_LIMITS.depth },
     );
-    return [{ pair, captured_at: iso(T), depth_level: Math.max(bids.length, asks.length), bids, asks, source: SOURCE }];
+    return [
+      {
+        pair,
+        captured_at: toIsoTime(T),
+        depth_level: Math.max(bids.length, asks.length),
+        bids,
+        asks,
+        source: REST_SOURCE,
+      },
+    ];
   },
-  trades: async (bingx, pair, limit = LIMITS.trades) => {
+  trades: async (bingx, pair, limit = REQUEST_LIMITS.trades) => {
     const trades = await bingx.quote<{ id: string; price: string; qty: string; isBuyerMaker: boolean; time: number }[]>(
       "/openApi/swap/v2/quote/trades",
       pair,
@@ -81,11 +90,11 @@ export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
       price: Number(t.price),
       quantity: Number(t.qty),
       side: t.isBuyerMaker ? "sell" : "buy",
-      executed_at: iso(t.time),
-      source: SOURCE,
+      executed_at: toIsoTime(t.time),
+      source: REST_SOURCE,
     }));
   },
-  funding: async (bingx, pair, limit = LIMITS.funding) => {
+  funding: async (bingx, pair, limit = REQUEST_LIMITS.funding) => {
     const rates = await bingx.quote<{ fundingRate: string; fundingTime: number }[]>(
       "/openApi/swap/v2/quote/fundingRate",
       pair,
@@ -93,9 +102,9 @@ export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
     );
     return rates.map((r) => ({
       pair,
-      funding_time: iso(r.fundingTime),
+      funding_time: toIsoTime(r.fundingTime),
       funding_rate: Number(r.fundingRate),
-      source: SOURCE,
+      source: REST_SOURCE,
     }));
   },
   open_interest: async (bingx, pair) => {
@@ -103,7 +112,7 @@ export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
       "/openApi/swap/v2/quote/openInterest",
       pair,
     );
-    return [{ pair, captured_at: iso(time), open_interest: Number(openInterest), source: SOURCE }];
+    return [{ pair, captured_at: toIsoTime(time), open_interest: Number(openInterest), source: REST_SOURCE }];
   },
   mark_index: async (bingx, pair) => {
     const { markPrice, indexPrice, time } = await bingx.quote<{ markPrice: string; indexPrice: string; time: number }>(
@@ -111,7 +120,13 @@ export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
       pair,
     );
     return [
-      { pair, captured_at: iso(time), mark_price: Number(markPrice), index_price: Number(indexPrice), source: SOURCE },
+      {
+        pair,
+        captured_at: toIsoTime(time),
+        mark_price: Number(markPrice),
+        index_price: Number(indexPrice),
+        source: REST_SOURCE,
+      },
     ];
   },
   ticker: async (bingx, pair) => {
@@ -124,11 +139,11 @@ export const READ: Readonly<Record<Exclude<Feed, "candles">, Reader>> = {
     return [
       {
         pair,
-        captured_at: iso(time),
+        captured_at: toIsoTime(time),
         last_price: Number(lastPrice),
         volume_24h: Number(volume),
         price_change_24h: Number(priceChange),
-        source: SOURCE,
+        source: REST_SOURCE,
       },
     ];
   },

@@ -1,7 +1,7 @@
 /** Summarizes unresolved gap events for GET /ops/gaps/health, as the app does. */
 import type { Row } from "./store";
 
-interface Summary {
+interface GapSummary {
   open: number;
   healing: number;
   last_detected_at: string | null;
@@ -9,31 +9,37 @@ interface Summary {
   oldest_open_at: string | null;
 }
 
-const none = (): Summary => ({ open: 0, healing: 0, last_detected_at: null, last_seen_at: null, oldest_open_at: null });
-const later = (a: string | null, b: string): string => (a === null || Date.parse(b) > Date.parse(a) ? b : a);
-const earlier = (a: string | null, b: string): string => (a === null || Date.parse(b) < Date.parse(a) ? b : a);
+const emptySummary = (): GapSummary => ({
+  open: 0,
+  healing: 0,
+  last_detected_at: null,
+  last_seen_at: null,
+  oldest_open_at: null,
+});
+const laterTime = (a: string | null, b: string): string => (a === null || Date.parse(b) > Date.parse(a) ? b : a);
+const earlierTime = (a: string | null, b: string): string => (a === null || Date.parse(b) < Date.parse(a) ? b : a);
 
-function add(summary: Summary, event: Row): void {
+function addEventToSummary(summary: GapSummary, event: Row): void {
   const detected = String(event.detected_at);
   summary[event.status === "healing" ? "healing" : "open"] += 1;
-  summary.last_detected_at = later(summary.last_detected_at, detected);
-  summary.last_seen_at = later(summary.last_seen_at, String(event.last_seen_at ?? detected));
-  summary.oldest_open_at = earlier(summary.oldest_open_at, detected);
+  summary.last_detected_at = laterTime(summary.last_detected_at, detected);
+  summary.last_seen_at = laterTime(summary.last_seen_at, String(event.last_seen_at ?? detected));
+  summary.oldest_open_at = earlierTime(summary.oldest_open_at, detected);
 }
 
 /** Returns the body of GET /ops/gaps/health. Without events, it equals the app's response to a store failure. */
-export function gapHealth(events: readonly Row[], nowMs: number): object {
-  const totals = none();
+export function summarizeGapHealth(events: readonly Row[], nowMs: number): object {
+  const totals = emptySummary();
   const grouped = (field: "pair" | "source_type"): object[] => {
-    const groups = new Map<string, Summary>();
+    const groups = new Map<string, GapSummary>();
     for (const event of events) {
-      const summary = groups.get(String(event[field])) ?? none();
-      add(summary, event);
+      const summary = groups.get(String(event[field])) ?? emptySummary();
+      addEventToSummary(summary, event);
       groups.set(String(event[field]), summary);
     }
     return [...groups].sort(([a], [b]) => a.localeCompare(b)).map(([name, summary]) => ({ [field]: name, ...summary }));
   };
-  for (const event of events) add(totals, event);
+  for (const event of events) addEventToSummary(totals, event);
   return {
     generated_at: new Date(nowMs).toISOString(),
     totals,

@@ -1,18 +1,18 @@
 /** One-off REST ingestion of pairs and feeds, for POST .../backfill and .../refresh. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
-import type { Bingx } from "./bingx";
-import { candleRows, intervalLength, READ, writeRows } from "./feeds";
-import { recordSeen } from "./sources";
-import { update, eq, type Row, type Store } from "./store";
+import type { BingxClient } from "./bingx";
+import { fetchCandleRows, intervalToMs, FEED_FETCHERS, writeRows } from "./feeds";
+import { recordLastSeen } from "./source-status";
+import { updateRows, equalsFilter, type Row, type Store } from "./store";
 
 /** Feed name of the run that the app uses as a database lock, so that one such ingestion runs at a time. */
 const LOCK_FEED = "__bingx_cycle_lock__";
 /**
  * `source_id` of the API's runs. It differs from the worker double's, which is never idle and would block them forever.
  */
-export const MANUAL_SOURCE = "manual";
+export const MANUAL_SOURCE_ID = "manual";
 /** Caps a backfill at 25,000 candles per pair and interval, which is more than a lab needs. */
-const MOST_BATCHES = 50;
+const MAX_BACKFILL_BATCHES = 50;
 
 export interface IngestOptions {
   readonly pairs: readonly string[];
@@ -28,10 +28,10 @@ export interface IngestOptions {
 /** A pair and the number of rows written per feed, under the app's keys, such as "openInterestInserted". */
 export type PairSummary = { readonly pair: string } & Readonly<Record<string, number | string>>;
 
-const counterOf = (feed: Feed): string =>
+const insertedCountKey = (feed: Feed): string =>
   feed === "ticker" ? "tickersInserted" : `${feed.replace(/_./g, (letter) => letter[1].toUpperCase())}Inserted`;
 
-interface Started {
+interface StartIfIdleResult {
   readonly created: boolean;
   readonly run: { readonly id: string } | null;
 }
@@ -43,11 +43,11 @@ interface Started {
  */
 export async function ingest(
   store: Store,
-  bingx: Bingx,
+  bingx: BingxClient,
   options: IngestOptions,
   now: () => number,
 ): Promise<PairSummary[]> {
-  const { created, run: lock } = await store.mutation<Started>("ingestion_runs:startIfIdle", {
+  const { created, run: lock } = await store.mutation<StartIfIdleResult>("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
     feed: LOCK_FEED,
@@ -72,17 +72,17 @@ export async function ingest(
       });
   };
   try {
-    await update(store, "ingestion_runs", [eq("id", lock.id)], { instance: options.instance });
+    await updateRows(store, "ingestion_runs", [equalsFilter("id", lock.id)], { instance: options.instance });
     for (const feed of FEED_NAMES) {
       const run = await store.mutation<{ id: string }>("ingestion_runs:create", {
         source_type: "bingx",
-        source_id: MANUAL_SOURCE,
+        source_id: MANUAL_SOURCE_ID,
         feed,
         trigger: "manual",
         status: "running",
       });
       runs.push({ feed, id: run.id });
-      await update(store, "ingestion_runs", [eq("id", run.id)], { instance: options.instance });
+      await updateRows(store, "ingestion_runs", [equalsFilter("id", run.id)], { instance: options.instance });
     }
     const summaries: PairSummary[] = [];
     for (const pair of options.pairs) summaries.push(await ingestPair(store, bingx, pair, options, totals, now));
@@ -95,14 +95,19 @@ export async function ingest(
 }
 
 /** Returns the open time of a pair's oldest ("asc") or newest ("desc") stored candle, or undefined if there is none. */
-async function edge(store: Store, pair: string, interval: string, order: "asc" | "desc"): Promise<number | undefined> {
+async function findBoundaryCandleTime(
+  store: Store,
+  pair: string,
+  interval: string,
+  order: "asc" | "desc",
+): Promise<number | undefined> {
   const [row] = await store.query<Row[]>("bingx_candles:listByRange", { pair, interval, order, limit: 1 });
   return row === undefined ? undefined : Date.parse(String(row.open_time));
 }
 
 async function ingestPair(
   store: Store,
-  bingx: Bingx,
+  bingx: BingxClient,
   pair: string,
   { intervals, batches, backfill }: IngestOptions,
   totals: Map<string, number>,
@@ -121,28 +126,28 @@ async function ingestPair(
   for (const interval of intervals) {
     // As in the app, fetch new candles first. A backfill then pages backwards from the oldest stored candle.
     const [oldest, newest] = await Promise.all([
-      edge(store, pair, interval, "asc"),
-      edge(store, pair, interval, "desc"),
+      findBoundaryCandleTime(store, pair, interval, "asc"),
+      findBoundaryCandleTime(store, pair, interval, "desc"),
     ]);
-    const fresh = await candleRows(
+    const fresh = await fetchCandleRows(
       bingx,
       pair,
       interval,
-      newest === undefined ? {} : { startTime: newest + intervalLength(interval) },
+      newest === undefined ? {} : { startTime: newest + intervalToMs(interval) },
     );
     await write("candles", fresh);
     if (!backfill) continue;
     let endTime =
       (oldest ?? Math.min(now(), ...fresh.map(({ open_time }) => Date.parse(String(open_time))))) -
-      intervalLength(interval);
-    for (let batch = 0; batch < Math.min(batches, MOST_BATCHES); batch++) {
-      const rows = await candleRows(bingx, pair, interval, { endTime });
+      intervalToMs(interval);
+    for (let batch = 0; batch < Math.min(batches, MAX_BACKFILL_BATCHES); batch++) {
+      const rows = await fetchCandleRows(bingx, pair, interval, { endTime });
       await write("candles", rows);
       if (rows.length === 0) break;
-      endTime = Math.min(...rows.map((row) => Date.parse(String(row.open_time)))) - intervalLength(interval);
+      endTime = Math.min(...rows.map((row) => Date.parse(String(row.open_time)))) - intervalToMs(interval);
     }
   }
-  for (const feed of FEED_NAMES) if (feed !== "candles") await write(feed, await READ[feed](bingx, pair));
-  await recordSeen(store, seen, now());
-  return { pair, ...Object.fromEntries([...written].map(([feed, count]) => [counterOf(feed), count])) };
+  for (const feed of FEED_NAMES) if (feed !== "candles") await write(feed, await FEED_FETCHERS[feed](bingx, pair));
+  await recordLastSeen(store, seen, now());
+  return { pair, ...Object.fromEntries([...written].map(([feed, count]) => [insertedCountKey(feed), count])) };
 }

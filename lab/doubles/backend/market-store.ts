@@ -17,15 +17,15 @@ interface Table {
   readonly columns: Readonly<Record<string, string>>;
 }
 
-const WRITTEN = ["created_at", "updated_at"];
+const WRITE_TIME_COLUMNS = ["created_at", "updated_at"];
 
 /** The app's market data tables, by name. Their columns match the Convex fields. */
 const TABLES = new Map(
   FEED_TABLES.map(({ table: name, group, last, also = [], row }): [string, Table] => {
     const { time } = Object.values(FEED_RECORDS).find((record) => record.table === name)!;
     const columns = Object.entries(row)
-      .filter(([field]) => field !== "id" && !WRITTEN.includes(field))
-      .map(([field, takes]) => [field, typeOf(field, takes)]);
+      .filter(([field]) => field !== "id" && !WRITE_TIME_COLUMNS.includes(field))
+      .map(([field, validator]) => [field, postgresColumnType(field, validator)]);
     return [
       name,
       { name, time, key: [...group, last, ...also], columns: Object.fromEntries(columns) as Table["columns"] },
@@ -33,14 +33,14 @@ const TABLES = new Map(
   }),
 );
 
-function typeOf(field: string, takes: Validator): string {
-  const [text, number] = ["", 0].map((value) => takes(value, field) === undefined);
+function postgresColumnType(field: string, validator: Validator): string {
+  const [text, number] = ["", 0].map((value) => validator(value, field) === undefined);
   if (text && number) return "jsonb";
   if (number) return "double precision";
   return /_(at|time)$/.test(field) ? "timestamptz" : "text";
 }
 
-type Arguments = Readonly<Record<string, string | number | undefined>>;
+type QueryArguments = Readonly<Record<string, string | number | undefined>>;
 
 export class MarketStore implements Store {
   private schema: Promise<unknown> | undefined;
@@ -51,10 +51,13 @@ export class MarketStore implements Store {
   ) {}
 
   query<T>(path: string, args: object): Promise<T> {
-    const [name, asked] = path.split(":");
+    const [name, functionName] = path.split(":");
     const table = TABLES.get(name);
     if (table === undefined) return this.convex.query(path, args);
-    const read = asked === "latestTime" ? this.latest(table, args as Arguments) : this.range(table, args as Arguments);
+    const read =
+      functionName === "latestTime"
+        ? this.queryLatestTime(table, args as QueryArguments)
+        : this.queryRange(table, args as QueryArguments);
     return read as Promise<T>;
   }
 
@@ -67,7 +70,7 @@ export class MarketStore implements Store {
   }
 
   private async write({ name, key, columns }: Table, rows: readonly Row[], replace: boolean): Promise<void> {
-    await this.ready();
+    await this.ensureTables();
     const names = Object.keys(columns).join(", ");
     const changes = Object.keys(columns)
       .filter((column) => !key.includes(column))
@@ -81,32 +84,35 @@ ON CONFLICT (${key.join(", ")}) DO ${replace ? `UPDATE SET ${changes.join("")}up
     );
   }
 
-  private async latest({ name, time }: Table, { pair }: Arguments): Promise<string | null> {
-    await this.ready();
+  private async queryLatestTime({ name, time }: Table, { pair }: QueryArguments): Promise<string | null> {
+    await this.ensureTables();
     const [row] = await this.sql.all(`SELECT max(${time}) AS time FROM ${name} WHERE pair = $1`, [pair!]);
-    return (plain(row) as { time: string | null }).time;
+    return (toJsonRow(row) as { time: string | null }).time;
   }
 
-  private async range({ name, time }: Table, { pair, interval, start, end, order, limit }: Arguments): Promise<Row[]> {
-    await this.ready();
+  private async queryRange(
+    { name, time }: Table,
+    { pair, interval, start, end, order, limit }: QueryArguments,
+  ): Promise<Row[]> {
+    await this.ensureTables();
     const rows = await this.sql.all(
       `SELECT * FROM ${name} WHERE pair = $1 AND interval = $2 AND ${time} >= $3::text::timestamptz AND ${time} <= $4::text::timestamptz
 ORDER BY ${time} ${order === "desc" ? "DESC" : "ASC"} LIMIT $5`,
       [pair!, interval!, start || "-infinity", end || "infinity", limit ?? 5_000],
     );
-    return rows.map(plain);
+    return rows.map(toJsonRow);
   }
 
   /**
    * Creates the tables on first use. As in the app, a failure is cached forever, so a worker that starts before
    * Postgres never stores market data.
    */
-  private ready(): Promise<unknown> {
+  private ensureTables(): Promise<unknown> {
     return (this.schema ??= this.sql.all(
       [...TABLES.values()]
         .map(({ name, key, columns }) => {
           const types = Object.entries(columns).map(([column, type]) => `${column} ${type}`);
-          const written = WRITTEN.map((column) => `${column} timestamptz NOT NULL DEFAULT now()`);
+          const written = WRITE_TIME_COLUMNS.map((column) => `${column} timestamptz NOT NULL DEFAULT now()`);
           return `CREATE TABLE IF NOT EXISTS ${name} (${[...types, ...written, `PRIMARY KEY (${key.join(", ")})`].join(", ")})`;
         })
         .join(";"),
@@ -115,6 +121,6 @@ ORDER BY ${time} ${order === "desc" ? "DESC" : "ASC"} LIMIT $5`,
 }
 
 /** Converts a row's dates to ISO strings, as the app returns them. */
-function plain(row: Row): Row {
+function toJsonRow(row: Row): Row {
   return JSON.parse(JSON.stringify(row)) as Row;
 }

@@ -1,15 +1,15 @@
 /** Maps the app's pairs to the exchange's symbols, like the app's backend/src/config/market_catalog.ts. */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 
-const token = (value: string): string =>
+const normalizePairName = (value: string): string =>
   value
     .trim()
     .toUpperCase()
     .replace(/[^A-Z0-9]/g, "");
 
 /** Returns the exchange's symbol for a pair. "Gold" is traded as XAUT. */
-export function symbolOf(pair: string): string {
-  const name = token(pair);
+export function exchangeSymbol(pair: string): string {
+  const name = normalizePairName(pair);
   if (name === "GOLDUSDT" || name === "GOLD" || name === "XAUTUSDT") return "XAUT-USDT";
   if (name === "PAXGUSDT") return "PAXG-USDT";
   const upper = pair.trim().toUpperCase();
@@ -21,7 +21,7 @@ export function symbolOf(pair: string): string {
  * Returns the pairs configured in the environment.
  * @default the catalog's nine pairs. The app's default is the catalog without Gold-USDT.
  */
-export function pairsFrom(env: Readonly<Record<string, string | undefined>>): string[] {
+export function readPairsFromEnv(env: Readonly<Record<string, string | undefined>>): string[] {
   const listed = (key: string): string[] =>
     (env[key] ?? "")
       .split(",")
@@ -34,18 +34,21 @@ export function pairsFrom(env: Readonly<Record<string, string | undefined>>): st
 }
 
 /** Finds the entry of `pairs` that `text` refers to, ignoring case and dashes. Gold-USDT is an alias of XAUTUSDT. */
-export function pairNamed(text: string, pairs: readonly string[]): string | undefined {
-  const wanted = ["GOLD", "GOLDUSDT"].includes(token(text)) ? "XAUTUSDT" : token(text);
-  return pairs.find((pair) => token(pair) === wanted) ?? pairs.find((pair) => symbolOf(pair) === symbolOf(text));
+export function findPair(text: string, pairs: readonly string[]): string | undefined {
+  const wanted = ["GOLD", "GOLDUSDT"].includes(normalizePairName(text)) ? "XAUTUSDT" : normalizePairName(text);
+  return (
+    pairs.find((pair) => normalizePairName(pair) === wanted) ??
+    pairs.find((pair) => exchangeSymbol(pair) === exchangeSymbol(text))
+  );
 }
 
 /** Returns the pairs under which rows are stored, omitting aliases. */
 export const storedPairs = (pairs: readonly string[]): string[] =>
-  pairs.filter((pair) => pairNamed(pair, pairs) === pair);
+  pairs.filter((pair) => findPair(pair, pairs) === pair);
 
 /** Groups pairs by exchange symbol. A symbol has two pairs if the app trades one contract under two names. */
 export function pairsBySymbol(pairs: readonly string[]): Map<string, string[]> {
   const bySymbol = new Map<string, string[]>();
-  for (const pair of pairs) bySymbol.set(symbolOf(pair), [...(bySymbol.get(symbolOf(pair)) ?? []), pair]);
+  for (const pair of pairs) bySymbol.set(exchangeSymbol(pair), [...(bySymbol.get(exchangeSymbol(pair)) ?? []), pair]);
   return bySymbol;
 }

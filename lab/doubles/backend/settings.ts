@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { isOn, STORE_SWITCHES } from "../../../contracts/app-store";
 import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
 import { isFault, type Fault } from "./faults";
-import { pairsFrom } from "./pairs";
+import { readPairsFromEnv } from "./pairs";
 
 type ProcessEnv = Readonly<Record<string, string | undefined>>;
 
@@ -57,12 +57,15 @@ export interface BackendSettings {
 }
 
 /** The real exchange's URLs, which are the app's defaults. A lab never connects to them. */
-const BINGX = { rest: "https://open-api.bingx.com", webSocket: "wss://open-api-swap.bingx.com/swap-market" } as const;
+const REAL_BINGX_URLS = {
+  rest: "https://open-api.bingx.com",
+  webSocket: "wss://open-api-swap.bingx.com/swap-market",
+} as const;
 /** Default candle intervals. The app has fourteen; one is enough to detect gaps, with a fourteenth of the writes. */
 const DEFAULT_INTERVALS = "1m";
 
 /** Returns one message per violation of the app's environment contract. Messages name the key but never its value. */
-export function breaches(service: "api" | "worker", env: ProcessEnv): string[] {
+export function findEnvViolations(service: "api" | "worker", env: ProcessEnv): string[] {
   const given = entriesFor(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
     return value === undefined ? [] : [[key, secret ? { from: "secret" } : { from: "value", value }]];
@@ -76,10 +79,10 @@ export function breaches(service: "api" | "worker", env: ProcessEnv): string[] {
   const emptySecrets = entriesFor(service)
     .filter(({ key, secret }) => secret && env[key] === "")
     .map(({ key }) => `${key} is empty: leave it out to unset it`);
-  return [...contract, ...emptySecrets, ...ownBreaches(env)];
+  return [...contract, ...emptySecrets, ...findLabEnvViolations(env)];
 }
 
-function ownBreaches(env: ProcessEnv): string[] {
+function findLabEnvViolations(env: ProcessEnv): string[] {
   const errors: string[] = [];
   if (env.LAB_INGEST_INTERVAL_MS !== undefined && !/^[1-9]\d*$/.test(env.LAB_INGEST_INTERVAL_MS))
     errors.push('LAB_INGEST_INTERVAL_MS is set to something else than whole milliseconds; use for example "100"');
@@ -94,13 +97,13 @@ function ownBreaches(env: ProcessEnv): string[] {
  * Reads a service's settings from the environment.
  * @throws Error that lists every contract violation
  */
-export function backendSettings(service: "api" | "worker", env: ProcessEnv): BackendSettings {
-  const errors = breaches(service, env);
+export function readBackendSettings(service: "api" | "worker", env: ProcessEnv): BackendSettings {
+  const errors = findEnvViolations(service, env);
   if (errors.length > 0)
     throw new Error(`the environment breaks the app's contract:\n${errors.map((e) => `  ${e}`).join("\n")}`);
   const defaults = new Map(entriesFor(service).map((entry) => [entry.key, entry.default]));
-  const text = (key: string, standard = ""): string => env[key] ?? defaults.get(key) ?? standard;
-  const number = (key: string, standard = 0): number => Number(text(key, String(standard)));
+  const text = (key: string, fallback = ""): string => env[key] ?? defaults.get(key) ?? fallback;
+  const number = (key: string, fallback = 0): number => Number(text(key, String(fallback)));
   return {
     convexUrl: text("CONVEX_URL").replace(/\/$/, ""),
     postgres: { url: text("TIMESCALE_URL"), connections: number("TIMESCALE_POOL_MAX") },
@@ -108,10 +111,10 @@ export function backendSettings(service: "api" | "worker", env: ProcessEnv): Bac
     apiToken: env.API_TOKEN,
     port: number("PORT", 8787),
     corsOrigin: text("CORS_ORIGIN", "*"),
-    pairs: pairsFrom(env),
+    pairs: readPairsFromEnv(env),
     intervals: text("BINGX_MARKET_DATA_INTERVALS", DEFAULT_INTERVALS).split(","),
     exchange: {
-      baseUrl: text("BINGX_BASE_URL", BINGX.rest).replace(/\/$/, ""),
+      baseUrl: text("BINGX_BASE_URL", REAL_BINGX_URLS.rest).replace(/\/$/, ""),
       apiKey: env.BINGX_API_KEY,
       secretKey: env.BINGX_SECRET_KEY,
       recvWindow: number("BINGX_RECV_WINDOW"),
@@ -119,7 +122,7 @@ export function backendSettings(service: "api" | "worker", env: ProcessEnv): Bac
     },
     webSocket: {
       enabled: text("BINGX_WS_ENABLED") === "true",
-      url: text("BINGX_WS_URL", BINGX.webSocket),
+      url: text("BINGX_WS_URL", REAL_BINGX_URLS.webSocket),
       depthLevel: number("BINGX_WS_DEPTH_LEVEL", 5),
       flushMs: number("BINGX_WS_FLUSH_INTERVAL_MS", 1_000),
       reconnectMinMs: number("BINGX_WS_RECONNECT_MIN_MS", 1_000),
@@ -143,6 +146,6 @@ export function backendSettings(service: "api" | "worker", env: ProcessEnv): Bac
  * Returns a unique name for this process. It has a random suffix, because two containers may share a host name and
  * process id.
  */
-export function instanceName(hostname: string, pid: number): string {
+export function createInstanceName(hostname: string, pid: number): string {
   return `${hostname}/${pid}/${randomBytes(2).toString("hex")}`;
 }

@@ -48,10 +48,10 @@ export interface Filter {
   readonly value: unknown;
 }
 
-export const eq = (field: string, value: unknown): Filter => ({ field, op: "eq", value });
+export const equalsFilter = (field: string, value: unknown): Filter => ({ field, op: "eq", value });
 
 /** Queries a table's rows, newest first if `newestBy` names a timestamp field. */
-export async function rows(
+export async function queryRows(
   store: Store,
   table: string,
   options: { readonly filters?: readonly Filter[]; readonly newestBy?: string; readonly limit?: number } = {},
@@ -67,13 +67,18 @@ export async function rows(
 }
 
 /** Inserts one row and returns it, including the fields that the store generated. */
-export async function insert(store: Store, table: string, row: object): Promise<Row> {
+export async function insertRow(store: Store, table: string, row: object): Promise<Row> {
   const { data } = await store.mutation<{ data: Row[] }>("data:write", { table, action: "insert", payload: row });
   return data[0];
 }
 
 /** Updates the rows that match the filters, and returns them. */
-export async function update(store: Store, table: string, filters: readonly Filter[], changes: object): Promise<Row[]> {
+export async function updateRows(
+  store: Store,
+  table: string,
+  filters: readonly Filter[],
+  changes: object,
+): Promise<Row[]> {
   const { data } = await store.mutation<{ data: Row[] }>("data:write", {
     table,
     action: "update",
@@ -84,7 +89,7 @@ export async function update(store: Store, table: string, filters: readonly Filt
 }
 
 /** Inserts rows, or updates existing rows that have the same values in the `onConflict` fields. */
-export async function upsert(
+export async function upsertRows(
   store: Store,
   table: string,
   payload: readonly object[],

@@ -3,9 +3,9 @@ import { randomUUID } from "node:crypto";
 import type { Param, Sql } from "../convex/store/sql";
 import type { Filter, Row, Store } from "./store";
 
-const NUMBER = "double precision";
-const WRITTEN = "timestamptz NOT NULL DEFAULT now()";
-const COMMON = { id: "text PRIMARY KEY", created_at: WRITTEN, updated_at: WRITTEN };
+const FLOAT_COLUMN = "double precision";
+const WRITE_TIME_COLUMN = "timestamptz NOT NULL DEFAULT now()";
+const COMMON_COLUMNS = { id: "text PRIMARY KEY", created_at: WRITE_TIME_COLUMN, updated_at: WRITE_TIME_COLUMN };
 
 /**
  * Column types by table. All of the app's columns are needed, because a data move rehearsal runs the real API on these
@@ -13,48 +13,48 @@ const COMMON = { id: "text PRIMARY KEY", created_at: WRITTEN, updated_at: WRITTE
  */
 const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   agent_configurations: {
-    ...COMMON,
+    ...COMMON_COLUMNS,
     enabled: "boolean",
     mode: "text",
-    max_position_size: NUMBER,
-    daily_loss_limit: NUMBER,
+    max_position_size: FLOAT_COLUMN,
+    daily_loss_limit: FLOAT_COLUMN,
     allowed_instruments: "jsonb",
     kill_switch: "boolean NOT NULL",
     kill_switch_reason: "text",
-    min_confidence_score: NUMBER,
+    min_confidence_score: FLOAT_COLUMN,
     allowed_source_ids: "jsonb",
     promotion_required: "boolean",
     promotion_min_trades: "integer",
-    promotion_min_win_rate: NUMBER,
-    promotion_min_net_pnl: NUMBER,
-    promotion_max_drawdown: NUMBER,
+    promotion_min_win_rate: FLOAT_COLUMN,
+    promotion_min_net_pnl: FLOAT_COLUMN,
+    promotion_max_drawdown: FLOAT_COLUMN,
   },
   trades: {
-    ...COMMON,
+    ...COMMON_COLUMNS,
     signal_id: "text",
     agent_config_id: "text",
     agent_run_id: "text",
     instrument: "text",
     side: "text",
-    quantity: NUMBER,
+    quantity: FLOAT_COLUMN,
     status: "text",
     mode: "text",
     client_order_id: "text",
-    avg_fill_price: NUMBER,
-    position_size: NUMBER,
-    pnl: NUMBER,
-    pnl_pct: NUMBER,
-    tp_price: NUMBER,
-    sl_price: NUMBER,
+    avg_fill_price: FLOAT_COLUMN,
+    position_size: FLOAT_COLUMN,
+    pnl: FLOAT_COLUMN,
+    pnl_pct: FLOAT_COLUMN,
+    tp_price: FLOAT_COLUMN,
+    sl_price: FLOAT_COLUMN,
     closed_at: "timestamptz",
-    liquidation_price: NUMBER,
-    leverage: NUMBER,
+    liquidation_price: FLOAT_COLUMN,
+    leverage: FLOAT_COLUMN,
     margin_type: "text",
   },
 };
 
 /** The arguments of `data:query` and `data:write`, as store.ts sends them. */
-interface Call {
+interface DataCallArguments {
   readonly table?: string;
   readonly action?: string;
   readonly filters?: readonly Filter[];
@@ -64,25 +64,25 @@ interface Call {
 }
 
 export class TradingStore implements Store {
-  private created = false;
+  private tablesCreated = false;
 
   /** @param fallback the store for all other tables */
   constructor(
-    private readonly rest: Store,
+    private readonly fallback: Store,
     private readonly sql: Sql,
   ) {}
 
   async query<T>(path: string, args: object): Promise<T> {
-    const { table = "", filters, order, limit } = args as Call;
-    if (!(table in TABLES)) return this.rest.query(path, args);
+    const { table = "", filters, order, limit } = args as DataCallArguments;
+    if (!(table in TABLES)) return this.fallback.query(path, args);
     const [where, values] = whereClause(filters);
     const rest = `${order ? `ORDER BY ${order.field} DESC` : ""} LIMIT ${limit ?? "ALL"}`;
     return this.run(`SELECT row_to_json(t)::text AS json FROM ${table} t ${where} ${rest}`, values);
   }
 
   async mutation<T>(path: string, args: object): Promise<T> {
-    const { table = "", action, filters, payload } = args as Call;
-    if (!(table in TABLES)) return this.rest.mutation(path, args);
+    const { table = "", action, filters, payload } = args as DataCallArguments;
+    if (!(table in TABLES)) return this.fallback.mutation(path, args);
     const now = new Date().toISOString();
     const row = { ...(action === "insert" && { id: randomUUID(), created_at: now }), updated_at: now, ...payload };
     const columns = Object.keys(row).filter((column) => column in TABLES[table]);
@@ -96,7 +96,7 @@ export class TradingStore implements Store {
   }
 
   private async run<T>(statement: string, values: readonly Param[]): Promise<T> {
-    if (!this.created) {
+    if (!this.tablesCreated) {
       const definitions = Object.entries(TABLES).map(
         ([name, columns]) =>
           `CREATE TABLE IF NOT EXISTS ${name} (${Object.entries(columns)
@@ -104,7 +104,7 @@ export class TradingStore implements Store {
             .join()})`,
       );
       await this.sql.all(definitions.join(";"));
-      this.created = true;
+      this.tablesCreated = true;
     }
     const rows = await this.sql.all(statement, values);
     return { data: rows.map(({ json }) => JSON.parse(String(json)) as Row) } as T;

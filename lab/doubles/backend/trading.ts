@@ -3,8 +3,8 @@
  * exchange.
  */
 import { randomUUID } from "node:crypto";
-import type { Bingx, OrderDetail } from "./bingx";
-import { eq, insert, rows, update, type Row, type Store } from "./store";
+import type { BingxClient, OrderDetail } from "./bingx";
+import { equalsFilter, insertRow, queryRows, updateRows, type Row, type Store } from "./store";
 
 export interface AgentConfig extends Row {
   readonly id: string;
@@ -20,7 +20,7 @@ export interface AgentConfig extends Row {
  * Returns the app's default agent configuration, except that live mode is on (the lab's exchange is a double) and all
  * pairs are allowed, so that orders can be counted.
  */
-export function defaultConfig(pairs: readonly string[]): Omit<AgentConfig, "id"> {
+export function defaultAgentConfig(pairs: readonly string[]): Omit<AgentConfig, "id"> {
   return {
     enabled: false,
     mode: "live",
@@ -39,18 +39,21 @@ export function defaultConfig(pairs: readonly string[]): Omit<AgentConfig, "id">
   };
 }
 
-const CONFIGS = "agent_configurations";
-const BLOCKED = "Kill switch enabled. Execution blocked.";
+const AGENT_CONFIG_TABLE = "agent_configurations";
+const KILL_SWITCH_MESSAGE = "Kill switch enabled. Execution blocked.";
 
 /** Returns the newest agent configuration, inserting the default if there is none. */
-export async function agentConfig(store: Store, pairs: readonly string[]): Promise<AgentConfig> {
-  const [config] = await rows(store, CONFIGS, { newestBy: "updated_at", limit: 1 });
-  return (config ?? (await insert(store, CONFIGS, defaultConfig(pairs)))) as AgentConfig;
+export async function loadAgentConfig(store: Store, pairs: readonly string[]): Promise<AgentConfig> {
+  const [config] = await queryRows(store, AGENT_CONFIG_TABLE, { newestBy: "updated_at", limit: 1 });
+  return (config ?? (await insertRow(store, AGENT_CONFIG_TABLE, defaultAgentConfig(pairs)))) as AgentConfig;
 }
 
-export async function changeConfig(store: Store, pairs: readonly string[], changes: object): Promise<AgentConfig> {
-  const { id } = await agentConfig(store, pairs);
-  const [changed] = await update(store, CONFIGS, [eq("id", id)], { ...changes, updated_at: new Date().toISOString() });
+export async function updateAgentConfig(store: Store, pairs: readonly string[], changes: object): Promise<AgentConfig> {
+  const { id } = await loadAgentConfig(store, pairs);
+  const [changed] = await updateRows(store, AGENT_CONFIG_TABLE, [equalsFilter("id", id)], {
+    ...changes,
+    updated_at: new Date().toISOString(),
+  });
   return changed as AgentConfig;
 }
 
@@ -64,13 +67,13 @@ export interface TradeRequest {
   readonly agentRunId: string | null;
 }
 
-export interface Executed {
+export interface ExecutedTrade {
   readonly trade: Row;
   readonly execution: Row;
 }
 
 /** Returns a random client order id, as the app does. A request that is sent twice therefore creates two orders. */
-export const clientOrderId = (prefix: string): string => `${prefix}-${Date.now()}-${randomUUID().slice(0, 8)}`;
+export const newClientOrderId = (prefix: string): string => `${prefix}-${Date.now()}-${randomUUID().slice(0, 8)}`;
 
 /**
  * Records a trade and, in live mode, places its order.
@@ -78,15 +81,15 @@ export const clientOrderId = (prefix: string): string => `${prefix}-${Date.now()
  */
 export async function executeTrade(
   store: Store,
-  bingx: Bingx,
+  bingx: BingxClient,
   config: AgentConfig,
   request: TradeRequest,
-): Promise<Executed> {
-  if (config.kill_switch) throw new Error(BLOCKED);
+): Promise<ExecutedTrade> {
+  if (config.kill_switch) throw new Error(KILL_SWITCH_MESSAGE);
   if (!config.allowed_instruments.includes(request.pair)) throw new Error(`Instrument ${request.pair} is not allowed.`);
   const { pair, side, quantity, kind } = request;
-  const client_order_id = clientOrderId(request.prefix);
-  const trade = await insert(store, "trades", {
+  const client_order_id = newClientOrderId(request.prefix);
+  const trade = await insertRow(store, "trades", {
     signal_id: null,
     agent_config_id: config.id,
     agent_run_id: request.agentRunId,
@@ -98,11 +101,11 @@ export async function executeTrade(
     client_order_id,
   });
   // As in the app, the kill switch is checked again after the insert. Closing a position ignores it.
-  if (kind === "entry" && (await agentConfig(store, config.allowed_instruments)).kill_switch) {
-    await update(store, "trades", [eq("id", trade.id)], { status: "rejected" });
-    throw new Error(BLOCKED);
+  if (kind === "entry" && (await loadAgentConfig(store, config.allowed_instruments)).kill_switch) {
+    await updateRows(store, "trades", [equalsFilter("id", trade.id)], { status: "rejected" });
+    throw new Error(KILL_SWITCH_MESSAGE);
   }
-  const execution = await insert(store, "trade_executions", {
+  const execution = await insertRow(store, "trade_executions", {
     trade_id: trade.id,
     execution_kind: kind,
     exchange_order_id: null,
@@ -117,15 +120,15 @@ export async function executeTrade(
     status: "submitted",
     reconciliation_status: "pending",
   });
-  const finished = async (changes: object, status: string): Promise<Executed> => {
+  const recordResult = async (changes: object, status: string): Promise<ExecutedTrade> => {
     const [[executed], [traded]] = await Promise.all([
-      update(store, "trade_executions", [eq("id", execution.id)], changes),
-      update(store, "trades", [eq("id", trade.id)], { status }),
+      updateRows(store, "trade_executions", [equalsFilter("id", execution.id)], changes),
+      updateRows(store, "trades", [equalsFilter("id", trade.id)], { status }),
     ]);
     return { trade: traded, execution: executed };
   };
   if (config.mode === "paper")
-    return finished(
+    return recordResult(
       {
         status: "filled",
         filled_quantity: quantity,
@@ -144,7 +147,7 @@ export async function executeTrade(
       reduceOnly: kind === "exit",
     });
   } catch (error) {
-    await finished(
+    await recordResult(
       {
         status: "failed",
         status_reason: error instanceof Error ? error.message : "live_execution_failed",
@@ -154,14 +157,14 @@ export async function executeTrade(
     );
     throw error;
   }
-  const detail = await bingx.orderDetail(pair, { orderId }).catch(() => undefined);
-  return finished(
-    { exchange_order_id: orderId, ...outcome(detail) },
+  const detail = await bingx.fetchOrderDetail(pair, { orderId }).catch(() => undefined);
+  return recordResult(
+    { exchange_order_id: orderId, ...executionStatusFields(detail) },
     detail?.status === "FILLED" ? "filled" : "partial",
   );
 }
 
-function outcome(detail: OrderDetail | undefined): object {
+function executionStatusFields(detail: OrderDetail | undefined): object {
   if (detail?.status !== "FILLED") return { status: "partial", reconciliation_status: "pending" };
   return {
     status: "filled",
@@ -173,21 +176,23 @@ function outcome(detail: OrderDetail | undefined): object {
 }
 
 /** Updates every pending execution with its order status from the exchange. */
-export async function reconcile(
+export async function reconcileExecutions(
   store: Store,
-  bingx: Bingx,
+  bingx: BingxClient,
 ): Promise<{ checked: number; updated: number; errors: number }> {
-  const pending = await rows(store, "trade_executions", { filters: [eq("reconciliation_status", "pending")] });
+  const pending = await queryRows(store, "trade_executions", {
+    filters: [equalsFilter("reconciliation_status", "pending")],
+  });
   const counts = { checked: pending.length, updated: 0, errors: 0 };
   for (const execution of pending) {
     try {
       const id = execution.exchange_order_id
         ? { orderId: String(execution.exchange_order_id) }
         : { clientOrderId: String(execution.client_order_id) };
-      const detail = await bingx.orderDetail(String(execution.requested_instrument), id);
-      await update(store, "trade_executions", [eq("id", execution.id)], {
+      const detail = await bingx.fetchOrderDetail(String(execution.requested_instrument), id);
+      await updateRows(store, "trade_executions", [equalsFilter("id", execution.id)], {
         exchange_order_id: detail.orderId,
-        ...outcome(detail),
+        ...executionStatusFields(detail),
       });
       counts.updated += 1;
     } catch {

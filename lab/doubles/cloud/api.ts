@@ -18,7 +18,7 @@ export interface ApiDouble {
 }
 
 /** Extracts the API key from `Bearer <key>`, or from the Basic auth user name, which Tailscale's clients use. */
-export function credential(authorization: string | undefined): string | undefined {
+export function extractApiKey(authorization: string | undefined): string | undefined {
   const [, scheme, value] = /^(Bearer|Basic) (.+)$/.exec(authorization ?? "") ?? [];
   return scheme === "Basic" ? Buffer.from(value, "base64").toString().split(":")[0] : value;
 }

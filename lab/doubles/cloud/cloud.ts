@@ -8,7 +8,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { rmSync } from "node:fs";
 import type { AddressInfo, Socket } from "node:net";
 import type { ApiDouble } from "./api";
-import { makeAuthority, type Authority } from "./authority";
+import { createTemporaryCa, type TemporaryCa } from "./certificate-authority";
 import { readUserData } from "./first-boot";
 import { TailnetApiDouble } from "./tailnet-api";
 import { VultrApiDouble } from "./vultr-api";
@@ -17,19 +17,19 @@ import { VultrApiDouble } from "./vultr-api";
  * Delay until a new instance joins the tailnet. It takes minutes in reality; this is just long enough to make callers
  * wait.
  */
-const BOOT_MS = 2_500;
+const BOOT_DELAY_MS = 2_500;
 
 export class CloudDouble {
   readonly vultr = new VultrApiDouble();
   readonly tailnet: TailnetApiDouble;
   /** Errors from the instances' first boot, which neither API reports. */
-  readonly consoles: string[] = [];
+  readonly bootErrors: string[] = [];
   /** CONNECT targets that the proxy refused. */
-  readonly refused: string[] = [];
+  readonly refusedTargets: string[] = [];
   private readonly sockets = new Set<Socket>();
-  private readonly boots = new Set<NodeJS.Timeout>();
+  private readonly bootTimers = new Set<NodeJS.Timeout>();
   private readonly byHost: Readonly<Record<string, ApiDouble>>;
-  private readonly authority: Authority;
+  private readonly ca: TemporaryCa;
   private readonly tls: TlsServer;
   private readonly proxy: Server;
 
@@ -45,18 +45,18 @@ export class CloudDouble {
     this.byHost = { "api.vultr.com": this.vultr, "api.tailscale.com": this.tailnet };
     this.vultr.onBoot = ({ userData }) => {
       const boot = setTimeout(() => {
-        this.boots.delete(boot);
+        this.bootTimers.delete(boot);
         try {
           const { authKey, hostname } = readUserData(userData);
           this.tailnet.join(authKey, hostname, this.witnessAddress);
         } catch (error) {
-          this.consoles.push((error as Error).message);
+          this.bootErrors.push((error as Error).message);
         }
-      }, BOOT_MS);
-      this.boots.add(boot);
+      }, BOOT_DELAY_MS);
+      this.bootTimers.add(boot);
     };
-    this.authority = makeAuthority(Object.keys(this.byHost));
-    this.tls = createTlsServer({ cert: this.authority.certificate, key: this.authority.key }, (request, response) => {
+    this.ca = createTemporaryCa(Object.keys(this.byHost));
+    this.tls = createTlsServer({ cert: this.ca.certificate, key: this.ca.key }, (request, response) => {
       const chunks: Buffer[] = [];
       request.on("data", (chunk: Buffer) => chunks.push(chunk));
       request.on("end", () => {
@@ -84,7 +84,7 @@ export class CloudDouble {
     this.proxy.on("connect", ({ url }: { url?: string }, socket: Socket, head: Buffer) => {
       const [host, port] = (url ?? "").split(":");
       if (!Object.hasOwn(this.byHost, host) || port !== "443") {
-        this.refused.push(url ?? "");
+        this.refusedTargets.push(url ?? "");
         socket.end("HTTP/1.1 403 Forbidden\r\n\r\n");
         return;
       }
@@ -104,16 +104,16 @@ export class CloudDouble {
       https_proxy: proxy,
       NO_PROXY: "",
       no_proxy: "",
-      SSL_CERT_FILE: this.authority.file,
+      SSL_CERT_FILE: this.ca.file,
       VULTR_API_KEY: VultrApiDouble.KEY,
       TAILSCALE_API_KEY: TailnetApiDouble.KEY,
     };
   }
 
   stop(): void {
-    for (const boot of this.boots) clearTimeout(boot);
+    for (const boot of this.bootTimers) clearTimeout(boot);
     this.proxy.close();
     for (const socket of this.sockets) socket.destroy();
-    rmSync(this.authority.folder, { recursive: true, force: true });
+    rmSync(this.ca.folder, { recursive: true, force: true });
   }
 }

@@ -4,11 +4,11 @@
  */
 
 /** File to which cloud-init writes the Tailscale auth key. */
-const KEY_FILE = "/run/gvfx-tailscale.key";
+const AUTH_KEY_FILE = "/run/gvfx-tailscale.key";
 /** File to which cloud-init writes the machine's tailnet host name. */
-const NAME_FILE = "/run/gvfx-tailscale.name";
+const HOSTNAME_FILE = "/run/gvfx-tailscale.name";
 
-export interface Boot {
+export interface TailnetJoinSettings {
   readonly hostname: string;
   readonly authKey: string;
 }
@@ -17,13 +17,15 @@ export interface Boot {
  * Extracts the host name and auth key from cloud-init user data, where they are JSON strings.
  * @throws Error if the data is not a cloud-config or lacks either value, since such a machine would never join
  */
-export function readUserData(userData: string): Boot {
+export function readUserData(userData: string): TailnetJoinSettings {
   if (!userData.startsWith("#cloud-config\n"))
     throw new Error("the user data is no cloud-config: nothing would be done with it");
   const content = (file: string, mode: string): string | undefined =>
     new RegExp(`^  - path: ${file}\\n    permissions: "${mode}"\\n    content: (".*")$`, "m").exec(userData)?.[1];
-  const [hostname, authKey] = [content(NAME_FILE, "0644"), content(KEY_FILE, "0600")];
+  const [hostname, authKey] = [content(HOSTNAME_FILE, "0644"), content(AUTH_KEY_FILE, "0600")];
   if (!hostname || !authKey)
-    throw new Error(`the user data has no file ${hostname ? KEY_FILE : NAME_FILE}: the machine would never join`);
+    throw new Error(
+      `the user data has no file ${hostname ? AUTH_KEY_FILE : HOSTNAME_FILE}: the machine would never join`,
+    );
   return { hostname: JSON.parse(hostname) as string, authKey: JSON.parse(authKey) as string };
 }

@@ -8,7 +8,7 @@ interface Grant {
   readonly dst: readonly string[];
   readonly ip?: readonly string[];
 }
-interface Test {
+interface PolicyTest {
   readonly src: string;
   readonly proto?: string;
   readonly accept?: readonly string[];
@@ -16,7 +16,7 @@ interface Test {
 }
 export interface PolicyFile {
   readonly grants?: readonly Grant[];
-  readonly tests?: readonly Test[];
+  readonly tests?: readonly PolicyTest[];
   readonly tagOwners?: Readonly<Record<string, unknown>>;
 }
 
@@ -34,13 +34,14 @@ export function parsePolicy(text: string): PolicyFile {
     plain.replace(/("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])/g, (_all, string: string | undefined) => string ?? ""),
     (_key, value: unknown) =>
       typeof value === "object" && value !== null && !Array.isArray(value)
-        ? Object.fromEntries(Object.entries(value).map(([key, item]) => [knownKey(key), item]))
+        ? Object.fromEntries(Object.entries(value).map(([key, item]) => [normalizeKeyCase(key), item]))
         : value,
   ) as PolicyFile;
 }
 
-const KEYS = ["grants", "tests", "tagOwners", "src", "dst", "ip", "proto", "accept", "deny"];
-const knownKey = (key: string): string => KEYS.find((known) => known.toLowerCase() === key.toLowerCase()) ?? key;
+const POLICY_KEYS = ["grants", "tests", "tagOwners", "src", "dst", "ip", "proto", "accept", "deny"];
+const normalizeKeyCase = (key: string): string =>
+  POLICY_KEYS.find((known) => known.toLowerCase() === key.toLowerCase()) ?? key;
 
 /** A failed policy test, in the format of Tailscale's API response. */
 export interface FailedTest {
@@ -49,15 +50,15 @@ export interface FailedTest {
 }
 
 /** Returns the policy's tests that its grants do not satisfy. Groups and tags are compared by name. */
-export function failedTests({ grants = [], tests = [] }: PolicyFile): FailedTest[] {
+export function findFailedTests({ grants = [], tests = [] }: PolicyFile): FailedTest[] {
   return tests.flatMap(({ src, proto = "tcp", accept = [], deny = [] }) => {
     const reaches = (target: string): boolean => {
       const [, host, port] = /^(.*):(\d+)$/.exec(target) ?? [];
       return grants.some(
         (grant) =>
-          named(grant.src, src) &&
-          named(grant.dst, host) &&
-          (grant.ip ?? []).some((entry) => admits(entry, proto, Number(port))),
+          matchesName(grant.src, src) &&
+          matchesName(grant.dst, host) &&
+          (grant.ip ?? []).some((entry) => allowsPort(entry, proto, Number(port))),
       );
     };
     const errors = [
@@ -68,9 +69,9 @@ export function failedTests({ grants = [], tests = [] }: PolicyFile): FailedTest
   });
 }
 
-const named = (names: readonly string[], name: string): boolean => names.includes(name) || names.includes("*");
+const matchesName = (names: readonly string[], name: string): boolean => names.includes(name) || names.includes("*");
 
-function admits(entry: string, proto: string, port: number): boolean {
+function allowsPort(entry: string, proto: string, port: number): boolean {
   if (entry === "*") return true;
   const [, entryProto, low, high] = /^(?:(\w+):)?(\d+)(?:-(\d+))?$/.exec(entry) ?? [];
   return (entryProto ?? proto) === proto && Number(low) <= port && port <= Number(high ?? low);

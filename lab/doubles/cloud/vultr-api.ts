@@ -4,7 +4,7 @@
  * resources in memory.
  */
 import { randomUUID } from "node:crypto";
-import { credential, type ApiDouble, type ApiReply, type ApiRequest } from "./api";
+import { extractApiKey, type ApiDouble, type ApiReply, type ApiRequest } from "./api";
 
 export interface FirewallRuleDouble {
   readonly id: number;
@@ -59,14 +59,14 @@ const OPERATING_SYSTEMS = [
 ];
 const REGIONS = ["fra"];
 const PLANS = ["vc2-1c-2gb", "vc2-2c-4gb"];
-const CREATED = "2026-01-01T00:00:00+00:00";
+const CREATION_DATE = "2026-01-01T00:00:00+00:00";
 
-const refused = (status: number, error: string): ApiReply => ({ status, body: { error, status } });
-const listed = (name: string, entries: readonly unknown[]): ApiReply => ({
+const errorReply = (status: number, error: string): ApiReply => ({ status, body: { error, status } });
+const listReply = (name: string, entries: readonly unknown[]): ApiReply => ({
   status: 200,
   body: { [name]: entries, meta: { total: entries.length, links: { next: "", prev: "" } } },
 });
-const done: ApiReply = { status: 204 };
+const NO_CONTENT: ApiReply = { status: 204 };
 
 export class VultrApiDouble implements ApiDouble {
   /** The only API key that the double accepts. */
@@ -81,56 +81,57 @@ export class VultrApiDouble implements ApiDouble {
   /** Called when an instance is created, to simulate its first boot. */
   onBoot: (instance: InstanceDouble) => void = () => undefined;
   private rules = 0;
-  private addresses = 10;
+  private nextAddressOctet = 10;
 
   answer({ method, url: { pathname }, body, authorization }: ApiRequest): ApiReply {
-    if (credential(authorization) !== VultrApiDouble.KEY) return refused(401, "Invalid API token.");
+    if (extractApiKey(authorization) !== VultrApiDouble.KEY) return errorReply(401, "Invalid API token.");
     if (method !== "GET") this.changes.push(`${method} ${pathname}`);
-    const [, what, id, part, item] = /^\/v2\/([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?(?:\/([^/]+))?$/.exec(pathname) ?? [];
+    const [, resource, id, part, item] =
+      /^\/v2\/([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?(?:\/([^/]+))?$/.exec(pathname) ?? [];
     const given: unknown = body === "" ? {} : JSON.parse(body);
-    if (what === "os" && method === "GET") return listed("os", OPERATING_SYSTEMS);
-    if (what === "reserved-ips") return this.reservedIp(method, id, given as object);
-    if (what === "firewalls")
+    if (resource === "os" && method === "GET") return listReply("os", OPERATING_SYSTEMS);
+    if (resource === "reserved-ips") return this.handleReservedIp(method, id, given as object);
+    if (resource === "firewalls")
       return id === undefined
-        ? this.firewallGroups(method, given as { description: string })
-        : this.firewallGroup(method, id, part, item, given as never);
-    if (what === "instances")
+        ? this.handleFirewallGroups(method, given as { description: string })
+        : this.handleFirewallGroup(method, id, part, item, given as never);
+    if (resource === "instances")
       return id === undefined
         ? method === "GET"
-          ? listed("instances", this.instances.map(shownInstance))
-          : this.create(given as InstanceRequest)
-        : this.instance(method, id, part, given as { label?: string });
-    return refused(404, `${pathname} is not in this double`);
+          ? listReply("instances", this.instances.map(serializeInstance))
+          : this.createInstance(given as InstanceRequest)
+        : this.handleInstance(method, id, part, given as { label?: string });
+    return errorReply(404, `${pathname} is not in this double`);
   }
 
-  private reservedIp(method: string, id: string | undefined, given: object): ApiReply {
+  private handleReservedIp(method: string, id: string | undefined, given: object): ApiReply {
     if (method === "POST") this.reservedIps.push({ ...given, id: randomUUID(), subnet: this.nextAddress() });
     const ip = method === "POST" ? this.reservedIps.at(-1) : this.reservedIps.find((one) => one.id === id);
-    if (!ip) return refused(404, "Invalid reserved-ip ID");
+    if (!ip) return errorReply(404, "Invalid reserved-ip ID");
     if (method === "DELETE") {
       this.reservedIps.splice(this.reservedIps.indexOf(ip), 1);
-      return done;
+      return NO_CONTENT;
     }
     const instance_id = this.instances.find(({ main_ip }) => main_ip === ip.subnet)?.id ?? "";
     return { status: 200, body: { reserved_ip: { ...ip, subnet_size: 32, instance_id } } };
   }
 
   private nextAddress(): string {
-    return `192.0.2.${this.addresses++}`;
+    return `192.0.2.${this.nextAddressOctet++}`;
   }
 
-  private firewallGroups(method: string, given: { readonly description: string }): ApiReply {
+  private handleFirewallGroups(method: string, given: { readonly description: string }): ApiReply {
     if (method === "GET")
-      return listed(
+      return listReply(
         "firewall_groups",
-        this.firewalls.map((group) => this.shownGroup(group)),
+        this.firewalls.map((group) => this.serializeGroup(group)),
       );
     const group: FirewallGroupDouble = { id: randomUUID(), description: given.description, rules: [] };
     this.firewalls.push(group);
-    return { status: 201, body: { firewall_group: this.shownGroup(group) } };
+    return { status: 201, body: { firewall_group: this.serializeGroup(group) } };
   }
 
-  private firewallGroup(
+  private handleFirewallGroup(
     method: string,
     id: string,
     part: string | undefined,
@@ -138,14 +139,14 @@ export class VultrApiDouble implements ApiDouble {
     given: Omit<FirewallRuleDouble, "id"> & { readonly description: string },
   ): ApiReply {
     const group = this.firewalls.find((one) => one.id === id);
-    if (!group) return refused(404, "Firewall group ID not found");
-    if (part === "rules") return this.rule(method, group, item, given);
+    if (!group) return errorReply(404, "Firewall group ID not found");
+    if (part === "rules") return this.handleRule(method, group, item, given);
     if (method === "DELETE") this.firewalls.splice(this.firewalls.indexOf(group), 1);
     if (method === "PUT") group.description = given.description;
-    return method === "GET" ? { status: 200, body: { firewall_group: this.shownGroup(group) } } : done;
+    return method === "GET" ? { status: 200, body: { firewall_group: this.serializeGroup(group) } } : NO_CONTENT;
   }
 
-  private rule(
+  private handleRule(
     method: string,
     group: FirewallGroupDouble,
     item: string | undefined,
@@ -153,12 +154,12 @@ export class VultrApiDouble implements ApiDouble {
   ): ApiReply {
     if (item === undefined)
       return method === "GET"
-        ? listed("firewall_rules", group.rules.map(shownRule))
-        : { status: 201, body: { firewall_rule: shownRule(this.addRule(group, given)) } };
+        ? listReply("firewall_rules", group.rules.map(serializeRule))
+        : { status: 201, body: { firewall_rule: serializeRule(this.addRule(group, given)) } };
     const rule = group.rules.find(({ id }) => String(id) === item);
-    if (!rule) return refused(404, "Firewall rule ID not found");
+    if (!rule) return errorReply(404, "Firewall rule ID not found");
     if (method === "DELETE") group.rules.splice(group.rules.indexOf(rule), 1);
-    return method === "GET" ? { status: 200, body: { firewall_rule: shownRule(rule) } } : done;
+    return method === "GET" ? { status: 200, body: { firewall_rule: serializeRule(rule) } } : NO_CONTENT;
   }
 
   /** Adds a firewall rule. Public so that tests can simulate a manual change in Vultr's console. */
@@ -188,25 +189,25 @@ export class VultrApiDouble implements ApiDouble {
     return rule;
   }
 
-  private shownGroup({ id, description, rules }: FirewallGroupDouble): object {
+  private serializeGroup({ id, description, rules }: FirewallGroupDouble): object {
     return {
       id,
       description,
-      date_created: CREATED,
-      date_modified: CREATED,
+      date_created: CREATION_DATE,
+      date_modified: CREATION_DATE,
       instance_count: this.instances.filter((one) => one.firewall_group_id === id).length,
       rule_count: rules.length,
       max_rule_count: 50,
     };
   }
 
-  private create(given: InstanceRequest): ApiReply {
+  private createInstance(given: InstanceRequest): ApiReply {
     const { plan, region, os_id, firewall_group_id = "" } = given;
-    if (!REGIONS.includes(region)) return refused(400, `Invalid region ${region}`);
-    if (!PLANS.includes(plan)) return refused(400, `Invalid plan ${plan}`);
-    if (!OPERATING_SYSTEMS.some(({ id }) => id === os_id)) return refused(400, `Invalid os_id ${os_id}`);
+    if (!REGIONS.includes(region)) return errorReply(400, `Invalid region ${region}`);
+    if (!PLANS.includes(plan)) return errorReply(400, `Invalid plan ${plan}`);
+    if (!OPERATING_SYSTEMS.some(({ id }) => id === os_id)) return errorReply(400, `Invalid os_id ${os_id}`);
     if (firewall_group_id !== "" && !this.firewalls.some(({ id }) => id === firewall_group_id))
-      return refused(400, "Invalid firewall group");
+      return errorReply(400, "Invalid firewall group");
     const instance: InstanceDouble = {
       id: randomUUID(),
       plan,
@@ -225,13 +226,18 @@ export class VultrApiDouble implements ApiDouble {
     this.onBoot(instance);
     return {
       status: 202,
-      body: { instance: { ...shownInstance(instance), default_password: VultrApiDouble.PASSWORD } },
+      body: { instance: { ...serializeInstance(instance), default_password: VultrApiDouble.PASSWORD } },
     };
   }
 
-  private instance(method: string, id: string, part: string | undefined, given: { readonly label?: string }): ApiReply {
+  private handleInstance(
+    method: string,
+    id: string,
+    part: string | undefined,
+    given: { readonly label?: string },
+  ): ApiReply {
     const instance = this.instances.find((one) => one.id === id);
-    if (!instance) return refused(404, "instance not found");
+    if (!instance) return errorReply(404, "instance not found");
     if (part === "backup-schedule")
       return {
         status: 200,
@@ -246,25 +252,25 @@ export class VultrApiDouble implements ApiDouble {
           },
         },
       };
-    if (part === "vpcs" || part === "vpc2") return listed("vpcs", []);
-    if (part !== undefined) return refused(404, `instances/*/${part} is not in this double`);
+    if (part === "vpcs" || part === "vpc2") return listReply("vpcs", []);
+    if (part !== undefined) return errorReply(404, `instances/*/${part} is not in this double`);
     if (method === "DELETE") {
       this.instances.splice(this.instances.indexOf(instance), 1);
-      return done;
+      return NO_CONTENT;
     }
     if (method === "PATCH") instance.label = given.label ?? instance.label;
-    const answer = { status: 200, body: { instance: shownInstance(instance) } };
+    const answer = { status: 200, body: { instance: serializeInstance(instance) } };
     // A new instance is reported as pending once, and as running afterwards.
     Object.assign(instance, { status: "active", power_status: "running" } satisfies Partial<InstanceDouble>);
     return answer;
   }
 }
 
-function shownRule(rule: FirewallRuleDouble): object {
+function serializeRule(rule: FirewallRuleDouble): object {
   return { ...rule, action: "accept" };
 }
 
-function shownInstance({ userData: _userData, backups: _backups, ...instance }: InstanceDouble): object {
+function serializeInstance({ userData: _userData, backups: _backups, ...instance }: InstanceDouble): object {
   return {
     ...instance,
     os: OPERATING_SYSTEMS[0].name,
@@ -284,7 +290,7 @@ function shownInstance({ userData: _userData, backups: _backups, ...instance }: 
     v6_network: "2001:db8::",
     v6_main_ip: "2001:db8::10",
     v6_network_size: 64,
-    date_created: CREATED,
+    date_created: CREATION_DATE,
     features: ["ipv6"],
     user_scheme: "root",
     vpc_only: false,

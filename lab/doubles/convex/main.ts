@@ -3,34 +3,34 @@ import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { Deployments } from "./deploy/deployments";
 import { EnvironmentVariables } from "./deploy/environment";
-import { adminCheck, adminRoutes, refusal } from "./http/admin";
-import { Caller } from "./http/calls";
+import { createAdminKeyVerifier, adminRoutes, rejectUnlessAdmin } from "./http/admin";
+import { FunctionRunner } from "./http/calls";
 import { deployRoutes } from "./http/deploy";
-import { answer, callRoute, fileRoutes, statusRoutes, type Route } from "./http/server";
+import { dispatchRequest, callRoute, fileRoutes, statusRoutes, type Route } from "./http/server";
 import { SyncSession } from "./http/sync";
-import { systemQuery } from "./http/system-queries";
-import { diskObjects } from "./objects/disk";
-import { s3Objects } from "./objects/s3";
-import { settingsFrom, uploadKey, type Settings } from "./settings";
+import { runSystemQuery } from "./http/system-queries";
+import { createDiskObjectStore } from "./objects/disk";
+import { createS3ObjectStore } from "./objects/s3";
+import { readSettings, deriveUploadSigningKey, type Settings } from "./settings";
 import { StorageFiles } from "./storage-files";
 import type { Database } from "./store/sql";
 import { openPostgres } from "./store/postgres";
 import { openSqlite } from "./store/sqlite";
 import { DocumentStore } from "./store/store";
-import { Exports } from "./transfer/export";
-import { Faults } from "./transfer/faults";
-import { Imports } from "./transfer/imports";
+import { ExportService } from "./transfer/export";
+import { ImportFaultInjector } from "./transfer/faults";
+import { ImportQueue } from "./transfer/import-queue";
 
 const VERSION = "convex-double (a double of ghcr.io/get-convex/convex-backend)";
 /**
  * Time to wait for Postgres, which starts at the same time. After that the process fails, and its supervisor restarts
  * it.
  */
-const DATABASE_PATIENCE_MS = 60_000;
+const DATABASE_WAIT_TIMEOUT_MS = 60_000;
 /** Polling interval of subscribed queries. It is short because operators watch progress through them. */
 const SYNC_INTERVAL_MS = 250;
 /** Grace period for requests in flight at SIGINT. It keeps an idle open connection from blocking shutdown. */
-const STOP_PATIENCE_MS = 5_000;
+const SHUTDOWN_GRACE_MS = 5_000;
 /** Maximum request body size, which must fit a whole snapshot sent to POST /api/import. */
 const MAX_BODY_BYTES = 4 * 1024 ** 3;
 
@@ -44,24 +44,24 @@ async function openDatabase(settings: Settings): Promise<Database> {
   return openSqlite(join(settings.dataFolder, "convex_double.sqlite3"));
 }
 
-function leave(error: Error): void {
+function exitOnLeaseLoss(error: Error): void {
   log(`stopped: ${error.message}`);
   // Like the real backend, treat a lost lease as a clean shutdown.
   process.exit(0);
 }
 
 /** Simulates a crash: logs the reason and exits with 1, without notifying clients. */
-function crash(why: string): never {
+function simulateCrash(why: string): never {
   log(why);
   process.exit(1);
 }
 
 async function openStore(settings: Settings): Promise<DocumentStore> {
-  const deadline = Date.now() + DATABASE_PATIENCE_MS;
+  const deadline = Date.now() + DATABASE_WAIT_TIMEOUT_MS;
   for (;;) {
     const database = await openDatabase(settings);
     try {
-      return await DocumentStore.open(database, leave);
+      return await DocumentStore.open(database, exitOnLeaseLoss);
     } catch (error) {
       await database.close().catch(() => undefined);
       if (Date.now() >= deadline) throw error;
@@ -75,7 +75,7 @@ async function openStore(settings: Settings): Promise<DocumentStore> {
  * Records the database's object store at the first start, and throws if it changes later, because stored files would be
  * missing.
  */
-async function bindObjects(store: DocumentStore, place: string): Promise<void> {
+async function bindObjectStore(store: DocumentStore, place: string): Promise<void> {
   const bound = await store.fact("objects");
   if (bound === undefined) await store.setFact("objects", place);
   else if (bound !== place)
@@ -85,36 +85,36 @@ async function bindObjects(store: DocumentStore, place: string): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  const settings = settingsFrom(process.env);
+  const settings = readSettings(process.env);
   log(`this is a double; instance ${settings.instanceName}`);
   for (const note of settings.notes) log(note);
   const store = await openStore(settings);
   const objects = settings.s3
-    ? s3Objects(settings.s3, settings.instanceName)
-    : diskObjects(join(settings.dataFolder, "storage"));
-  await bindObjects(store, `${objects.kind}:${settings.instanceName}`);
-  const files = new StorageFiles(store, objects, settings.cloudOrigin, uploadKey(settings));
+    ? createS3ObjectStore(settings.s3, settings.instanceName)
+    : createDiskObjectStore(join(settings.dataFolder, "storage"));
+  await bindObjectStore(store, `${objects.kind}:${settings.instanceName}`);
+  const files = new StorageFiles(store, objects, settings.cloudOrigin, deriveUploadSigningKey(settings));
   const deployments = new Deployments(store);
   await deployments.load();
   const environment = new EnvironmentVariables(store);
-  const caller = new Caller(store, files, (path) => !settings.needsDeploy || deployments.has(path));
-  const faults = new Faults(settings.importFaults, store, crash);
+  const caller = new FunctionRunner(store, files, (path) => !settings.needsDeploy || deployments.isDeployed(path));
+  const faults = new ImportFaultInjector(settings.importFaults, store, simulateCrash);
   const system = {
     store,
     deployments,
     environment,
     cloudOrigin: settings.cloudOrigin,
-    exports: new Exports(store, objects, log),
-    imports: new Imports(store, objects, log, faults, () => deployments.tables),
+    exports: new ExportService(store, objects, log),
+    imports: new ImportQueue(store, objects, log, faults, () => deployments.tables),
     countsFrom: Date.now() + settings.tableSummariesAfter * 1000,
   };
   await system.exports.load();
   await system.imports.load();
-  const isAdmin = adminCheck(settings);
+  const isAdmin = createAdminKeyVerifier(settings);
   const pushes = deployRoutes(
     { store, deployments, environment, origins: { cloud: settings.cloudOrigin, site: settings.siteOrigin } },
     isAdmin,
-    (request) => refusal(request, isAdmin),
+    (request) => rejectUnlessAdmin(request, isAdmin),
   );
   const routes: Route[] = [
     statusRoutes(settings.instanceName, VERSION),
@@ -131,7 +131,7 @@ async function main(): Promise<void> {
       async query(path, args, admin) {
         if (!path.startsWith("_system/")) return caller.call(path, args, "query");
         if (!admin) throw new Error("BadAdminKey: system queries need an admin key");
-        return systemQuery(system, path, args);
+        return runSystemQuery(system, path, args);
       },
     });
 
@@ -143,7 +143,7 @@ async function main(): Promise<void> {
     fetch(request, server) {
       if (/^\/api\/[\d.]+\/sync$/.test(new URL(request.url).pathname) && server.upgrade(request, { data: {} }))
         return undefined;
-      return answer(routes, request, log);
+      return dispatchRequest(routes, request, log);
     },
     websocket: {
       open(socket) {
@@ -168,7 +168,7 @@ async function main(): Promise<void> {
   process.once("SIGINT", () => {
     log("SIGINT: stopping");
     const answered = Promise.all([api.stop(), site.stop()]);
-    void Promise.race([answered, new Promise((resolve) => setTimeout(resolve, STOP_PATIENCE_MS))])
+    void Promise.race([answered, new Promise((resolve) => setTimeout(resolve, SHUTDOWN_GRACE_MS))])
       .then(() => store.close())
       .finally(() => process.exit(0));
   });

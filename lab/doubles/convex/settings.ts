@@ -1,7 +1,7 @@
 /** Reads the Convex double's settings from the same environment variables as the real backend. */
 import { createHash } from "node:crypto";
-import type { Bucket } from "./objects/objects";
-import { importFaultsFrom, type ImportFaults } from "./transfer/faults";
+import type { Bucket } from "./objects/object-store";
+import { parseImportFaults, type ImportFaults } from "./transfer/faults";
 
 export interface Settings {
   readonly instanceName: string;
@@ -39,7 +39,7 @@ export interface Settings {
 }
 
 /** Variables required for S3. If any is missing, files are stored on local disk, as in the real backend. */
-const S3_KEYS = [
+const REQUIRED_S3_VARIABLES = [
   "AWS_REGION",
   "AWS_ACCESS_KEY_ID",
   "AWS_SECRET_ACCESS_KEY",
@@ -51,15 +51,15 @@ const S3_KEYS = [
 ] as const;
 
 /** Default ports, the same as the real image's. */
-const PORTS = { api: 3210, site: 3211 } as const;
+const DEFAULT_PORTS = { api: 3210, site: 3211 } as const;
 
 /** Default data folder, the same as the real image's. */
 const DATA_FOLDER = "/convex/data";
 
 type Env = Readonly<Record<string, string | undefined>>;
 
-function s3From(env: Env, notes: string[]): Settings["s3"] {
-  const missing = S3_KEYS.filter((key) => !env[key]);
+function readS3Settings(env: Env, notes: string[]): Settings["s3"] {
+  const missing = REQUIRED_S3_VARIABLES.filter((key) => !env[key]);
   if (missing.length > 0) {
     notes.push(`files on local disk, which is lost with the container: ${missing.join(", ")} not set`);
     return undefined;
@@ -79,8 +79,8 @@ function s3From(env: Env, notes: string[]): Settings["s3"] {
   };
 }
 
-function portFrom(env: Env, key: string, usual: number): number {
-  const port = Number(env[key] || usual);
+function readPort(env: Env, key: string, defaultPort: number): number {
+  const port = Number(env[key] || defaultPort);
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
     throw new Error(`${key} is ${JSON.stringify(env[key])}: it must be a port, 1 to 65535`);
   return port;
@@ -90,7 +90,7 @@ function portFrom(env: Env, key: string, usual: number): number {
  * Reads the Postgres settings. POSTGRES_URL must have no path: the database name is the instance name with `-` replaced
  * by `_`.
  */
-function postgresFrom(env: Env, instanceName: string, notes: string[]): Settings["postgres"] {
+function readPostgresSettings(env: Env, instanceName: string, notes: string[]): Settings["postgres"] {
   if (!env.POSTGRES_URL) {
     notes.push("documents on local disk, which is lost with the container: POSTGRES_URL not set");
     return undefined;
@@ -111,7 +111,7 @@ function postgresFrom(env: Env, instanceName: string, notes: string[]): Settings
 }
 
 /** Reads the settings from the environment. @throws Error that names the invalid variable and its expected format */
-export function settingsFrom(env: Env): Settings {
+export function readSettings(env: Env): Settings {
   const instanceName = env.INSTANCE_NAME || "convex-self-hosted";
   if (!/^[a-z0-9][a-z0-9-]*$/.test(instanceName))
     throw new Error(
@@ -133,13 +133,16 @@ export function settingsFrom(env: Env): Settings {
     instanceSecret: Buffer.from(secret, "hex"),
     cloudOrigin: (env.CONVEX_CLOUD_ORIGIN || "http://127.0.0.1:3210").replace(/\/$/, ""),
     siteOrigin: (env.CONVEX_SITE_ORIGIN || "http://127.0.0.1:3211").replace(/\/$/, ""),
-    ports: { api: portFrom(env, "DOUBLE_API_PORT", PORTS.api), site: portFrom(env, "DOUBLE_SITE_PORT", PORTS.site) },
+    ports: {
+      api: readPort(env, "DOUBLE_API_PORT", DEFAULT_PORTS.api),
+      site: readPort(env, "DOUBLE_SITE_PORT", DEFAULT_PORTS.site),
+    },
     dataFolder: env.DOUBLE_DATA_FOLDER || DATA_FOLDER,
     needsDeploy: env.DOUBLE_NEEDS_DEPLOY === "true",
     tableSummariesAfter: Number(summaries),
-    importFaults: importFaultsFrom(env.DOUBLE_IMPORT_FAULTS ?? ""),
-    postgres: postgresFrom(env, instanceName, notes),
-    s3: s3From(env, notes),
+    importFaults: parseImportFaults(env.DOUBLE_IMPORT_FAULTS ?? ""),
+    postgres: readPostgresSettings(env, instanceName, notes),
+    s3: readS3Settings(env, notes),
     notes,
   };
 }
@@ -147,6 +150,6 @@ export function settingsFrom(env: Env): Settings {
 /**
  * Returns the key that signs upload URLs. It is derived from the instance secret, so URLs stay valid across restarts.
  */
-export function uploadKey({ instanceSecret }: Settings): Buffer {
+export function deriveUploadSigningKey({ instanceSecret }: Settings): Buffer {
   return createHash("sha256").update(instanceSecret).update("upload url").digest();
 }

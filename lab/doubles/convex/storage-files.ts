@@ -1,15 +1,15 @@
 /** Convex file storage: metadata is in the table _storage, and contents are in the object store. */
 import { createHash, createHmac, randomUUID, timingSafeEqual } from "node:crypto";
-import type { Files } from "./functions/definition";
-import type { Objects } from "./objects/objects";
+import type { FileStorage } from "./functions/definition";
+import type { ObjectStore } from "./objects/object-store";
 import { STORAGE_TABLE } from "./schema";
-import type { Reader } from "./store/documents";
+import type { DocumentReader } from "./store/documents";
 import type { DocumentStore } from "./store/store";
-import { fieldsOf } from "./values/document";
+import { parseDocumentFields } from "./values/document";
 import type { Fields } from "./values/value";
 
 /** Lifetime of an upload URL: one hour, as in Convex. */
-const UPLOAD_URL_SECONDS = 3600;
+const UPLOAD_URL_TTL_SECONDS = 3600;
 
 /** A stored file's metadata, from the table _storage. */
 export interface FileEntry {
@@ -23,11 +23,11 @@ export interface FileEntry {
   readonly contentType: string | null;
 }
 
-export function fileFields({ size, ...entry }: FileEntry): Fields {
+export function fileEntryToFields({ size, ...entry }: FileEntry): Fields {
   return { ...entry, size: BigInt(size) };
 }
 
-export function fileEntry(fields: Fields): FileEntry {
+export function parseFileEntry(fields: Fields): FileEntry {
   const { internalId, storageKey, sha256, size, contentType } = fields as Record<string, string | null | undefined>;
   return {
     internalId: internalId!,
@@ -38,10 +38,10 @@ export function fileEntry(fields: Fields): FileEntry {
   };
 }
 
-export class StorageFiles implements Files {
+export class StorageFiles implements FileStorage {
   constructor(
-    private readonly store_: DocumentStore,
-    private readonly objects: Objects,
+    private readonly documentStore: DocumentStore,
+    private readonly objects: ObjectStore,
     private readonly origin: string,
     private readonly key: Buffer,
   ) {}
@@ -50,27 +50,27 @@ export class StorageFiles implements Files {
     const internalId = randomUUID();
     // Write the object first: metadata without an object is a broken link, while an orphaned object only wastes space.
     await this.objects.put("files", internalId, content, contentType);
-    const fields = fileFields({
+    const fields = fileEntryToFields({
       internalId,
       storageKey: internalId,
       sha256: createHash("sha256").update(content).digest("base64"),
       size: content.length,
       contentType,
     });
-    const [document] = await this.store_.mutate([STORAGE_TABLE], (db) => db.insert(STORAGE_TABLE, [fields]));
+    const [document] = await this.documentStore.mutate([STORAGE_TABLE], (db) => db.insert(STORAGE_TABLE, [fields]));
     return document.id;
   }
 
-  async url(db: Reader, storageId: string): Promise<string | null> {
+  async url(db: DocumentReader, storageId: string): Promise<string | null> {
     const document = await db.get(STORAGE_TABLE, storageId);
-    return document ? `${this.origin}/api/storage/${fileEntry(fieldsOf(document)).internalId}` : null;
+    return document ? `${this.origin}/api/storage/${parseFileEntry(parseDocumentFields(document)).internalId}` : null;
   }
 
-  async remove(db: Parameters<Files["remove"]>[0], storageId: string): Promise<void> {
+  async remove(db: Parameters<FileStorage["remove"]>[0], storageId: string): Promise<void> {
     const document = await db.get(STORAGE_TABLE, storageId);
     if (!document) throw new Error(`storage id ${storageId} not found`);
     await db.remove(STORAGE_TABLE, [storageId]);
-    await this.objects.remove("files", fileEntry(fieldsOf(document)).storageKey);
+    await this.objects.remove("files", parseFileEntry(parseDocumentFields(document)).storageKey);
   }
 
   private sign(text: string): string {
@@ -78,12 +78,12 @@ export class StorageFiles implements Files {
   }
 
   uploadUrl(now = Date.now()): string {
-    const claim = `${Math.floor(now / 1000) + UPLOAD_URL_SECONDS}.${randomUUID()}`;
+    const claim = `${Math.floor(now / 1000) + UPLOAD_URL_TTL_SECONDS}.${randomUUID()}`;
     return `${this.origin}/api/storage/upload?token=${claim}.${this.sign(claim)}`;
   }
 
   /** Returns whether a token was issued by `uploadUrl` and has not expired. */
-  mayUpload(token: string, now = Date.now()): boolean {
+  isValidUploadToken(token: string, now = Date.now()): boolean {
     const [, claim, signature] = /^(\d+\.[0-9a-f-]+)\.([\w-]+)$/.exec(token) ?? [];
     if (!claim) return false;
     const [given, right] = [Buffer.from(signature), Buffer.from(this.sign(claim))];
@@ -94,9 +94,9 @@ export class StorageFiles implements Files {
   async open(
     internalId: string,
   ): Promise<{ stream: ReadableStream<Uint8Array>; contentType: string; size: number; sha256: string } | undefined> {
-    const entry = await this.store_.query(async (db) => {
+    const entry = await this.documentStore.query(async (db) => {
       for await (const document of db.scan(STORAGE_TABLE, [["internalId", internalId]]))
-        return fileEntry(fieldsOf(document));
+        return parseFileEntry(parseDocumentFields(document));
       return undefined;
     });
     if (!entry) return undefined;

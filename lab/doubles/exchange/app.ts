@@ -1,11 +1,11 @@
 /** HTTP request handler of the exchange double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
-import { ConnectionRecord } from "./connections";
-import { IdCounts, RequestCounts } from "./counting";
+import { ConnectionLog } from "./connections";
+import { IdCounts, RequestCounts } from "./request-counts";
 import { Orders } from "./orders";
 import { PROFILE_PATH, profilePage } from "./profile";
-import { quote } from "./rest";
+import { handleMarketDataRequest } from "./rest";
 
-const DOUBLE = { "x-gvfx-double": "exchange" };
+const DOUBLE_HEADERS = { "x-gvfx-double": "exchange" };
 const ORDER_PATH = "/openApi/swap/v2/trade/order";
 const OPEN_ORDERS_PATH = "/openApi/swap/v2/trade/openOrders";
 
@@ -20,9 +20,9 @@ export class Exchange {
   readonly orders: Orders;
   readonly requests = new RequestCounts();
   readonly ids = new IdCounts();
-  readonly record = new ConnectionRecord();
+  readonly record = new ConnectionLog();
   /** Whether the worker double should place its periodic orders, which the app's worker never does. */
-  private workerOrders = true;
+  private workerOrdersEnabled = true;
 
   /**
    * @param connections returns the open WebSockets
@@ -33,36 +33,41 @@ export class Exchange {
   constructor(
     private readonly connections: () => readonly Connection[],
     private readonly monotonic: () => number = () => performance.now(),
-    known?: readonly string[],
+    allowedAddresses?: readonly string[],
   ) {
-    this.orders = new Orders(known);
+    this.orders = new Orders(allowedAddresses);
   }
 
-  async answer(request: Request, source: string, nowMs: number): Promise<Response> {
+  async handle(request: Request, source: string, nowMs: number): Promise<Response> {
     const url = new URL(request.url);
     if (!url.pathname.startsWith("/lab/")) this.requests.add(request.method, url.pathname);
-    const market = request.method === "GET" ? quote(url.pathname, url.searchParams, nowMs) : undefined;
-    if (market) return json(market);
+    const market =
+      request.method === "GET" ? handleMarketDataRequest(url.pathname, url.searchParams, nowMs) : undefined;
+    if (market) return jsonResponse(market);
     if (url.pathname === ORDER_PATH || url.pathname === OPEN_ORDERS_PATH) {
       const signed = {
         method: request.method,
-        params: await signedParameters(request, url),
+        params: await readSignedParameters(request, url),
         apiKey: request.headers.get("x-bx-apikey"),
         source,
         agent: request.headers.get("user-agent"),
         at: this.monotonic(),
       };
-      return json(url.pathname === ORDER_PATH ? this.orders.call(signed, nowMs) : this.orders.open(signed));
+      return jsonResponse(
+        url.pathname === ORDER_PATH
+          ? this.orders.handleOrderRequest(signed, nowMs)
+          : this.orders.listOpenOrders(signed),
+      );
     }
     // Returns the caller's address, like a public IP lookup service.
-    if (url.pathname === "/ip") return new Response(source, { headers: DOUBLE });
+    if (url.pathname === "/ip") return new Response(source, { headers: DOUBLE_HEADERS });
     if (url.pathname === PROFILE_PATH)
-      return new Response(profilePage(url, nowMs), { headers: { ...DOUBLE, "content-type": "text/html" } });
-    return this.lab(request, url, source, nowMs);
+      return new Response(profilePage(url, nowMs), { headers: { ...DOUBLE_HEADERS, "content-type": "text/html" } });
+    return this.handleLabRoute(request, url, source, nowMs);
   }
 
   /** Handles the health check and the inspection routes under /lab. */
-  private async lab(
+  private async handleLabRoute(
     request: Request,
     { pathname, searchParams }: URL,
     source: string,
@@ -70,63 +75,66 @@ export class Exchange {
   ): Promise<Response> {
     switch (`${request.method} ${pathname}`) {
       case "GET /health":
-        return json({ status: "ok", double: "exchange" });
+        return jsonResponse({ status: "ok", double: "exchange" });
       case "GET /lab/orders":
-        return json(this.orders.report(numberOf(searchParams.get("since"))));
+        return jsonResponse(this.orders.report(parseOptionalNumber(searchParams.get("since"))));
       case "GET /lab/worker-orders":
-        return json(this.workerOrders);
+        return jsonResponse(this.workerOrdersEnabled);
       case "DELETE /lab/worker-orders":
-        this.workerOrders = false;
-        return json(this.workerOrders);
+        this.workerOrdersEnabled = false;
+        return jsonResponse(this.workerOrdersEnabled);
       case "GET /lab/connections":
-        return json({
+        return jsonResponse({
           connections: this.connections(),
           now: this.monotonic(),
-          record: this.record.since(numberOf(searchParams.get("since")) ?? -Infinity),
+          record: this.record.activeSince(parseOptionalNumber(searchParams.get("since")) ?? -Infinity),
         });
       case "GET /lab/requests":
-        return json({ requests: this.requests.report() });
+        return jsonResponse({ requests: this.requests.report() });
       case "GET /lab/echo":
-        return json(this.ids.report(searchParams.get("prefix") ?? ""));
+        return jsonResponse(this.ids.report(searchParams.get("prefix") ?? ""));
       case "POST /lab/echo":
-        return this.echo(request, source, nowMs);
+        return this.handleEcho(request, source, nowMs);
       case "POST /lab/reset":
         this.orders.reset();
         this.requests.reset();
         this.ids.reset();
         this.record.reset();
-        this.workerOrders = true;
-        return json({ reset: true });
+        this.workerOrdersEnabled = true;
+        return jsonResponse({ reset: true });
       default:
-        return json({ code: 100404, msg: `the double of the exchange has no ${request.method} ${pathname}` }, 404);
+        return jsonResponse(
+          { code: 100404, msg: `the double of the exchange has no ${request.method} ${pathname}` },
+          404,
+        );
     }
   }
 
-  private async echo(request: Request, source: string, nowMs: number): Promise<Response> {
+  private async handleEcho(request: Request, source: string, nowMs: number): Promise<Response> {
     const body: unknown = await request.json().catch(() => undefined);
     const { id, reporter } = (typeof body === "object" && body !== null ? body : {}) as {
       id?: unknown;
       reporter?: unknown;
     };
     if (typeof id !== "string" || id === "")
-      return json({ error: 'an echo needs an id; send for example {"id":"load-1"}' }, 400);
-    return json({ id, count: this.ids.add(id, typeof reporter === "string" ? reporter : source, nowMs) });
+      return jsonResponse({ error: 'an echo needs an id; send for example {"id":"load-1"}' }, 400);
+    return jsonResponse({ id, count: this.ids.add(id, typeof reporter === "string" ? reporter : source, nowMs) });
   }
 }
 
-function numberOf(text: string | null): number | undefined {
+function parseOptionalNumber(text: string | null): number | undefined {
   const value = Number(text ?? Number.NaN);
   return Number.isFinite(value) ? value : undefined;
 }
 
 /** Returns a signed request's parameters, which BingX accepts in the query string or as a form body. */
-async function signedParameters(request: Request, url: URL): Promise<URLSearchParams> {
+async function readSignedParameters(request: Request, url: URL): Promise<URLSearchParams> {
   const params = new URLSearchParams(url.searchParams);
   if (request.method === "POST" && !params.has("signature"))
     for (const [key, value] of new URLSearchParams(await request.text())) params.set(key, value);
   return params;
 }
 
-function json(body: unknown, status = 200): Response {
-  return Response.json(body, { status, headers: DOUBLE });
+function jsonResponse(body: unknown, status = 200): Response {
+  return Response.json(body, { status, headers: DOUBLE_HEADERS });
 }

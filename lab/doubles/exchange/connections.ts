@@ -1,5 +1,5 @@
 /** Logs WebSocket connections with monotonic timestamps, to detect workers that ran concurrently. */
-import type { Tick } from "./stream";
+import type { WorkerHeartbeat } from "./stream";
 
 export interface RecordedConnection {
   /** The worker's instance name, or undefined if the client has not identified itself. */
@@ -20,28 +20,28 @@ export interface RecordedConnection {
 }
 
 /** Maximum number of logged connections: a day of reconnecting every 20 s. */
-const MOST_CONNECTIONS = 5_000;
+const MAX_CONNECTIONS = 5_000;
 
-export class ConnectionRecord {
+export class ConnectionLog {
   private readonly all = new Map<number, RecordedConnection>();
 
-  opened(id: number, at: number): void {
+  recordOpen(id: number, at: number): void {
     this.all.set(id, { instance: undefined, job: undefined, openedAt: at, heardAt: at, closedAt: null });
-    if (this.all.size > MOST_CONNECTIONS) this.all.delete(this.all.keys().next().value as number);
+    if (this.all.size > MAX_CONNECTIONS) this.all.delete(this.all.keys().next().value as number);
   }
 
-  heard(id: number, { instance, job, at }: Tick): void {
+  recordHeartbeat(id: number, { instance, job, at }: WorkerHeartbeat): void {
     const known = this.all.get(id);
     if (known) this.all.set(id, { ...known, instance, job, heardAt: Math.max(known.heardAt, at) });
   }
 
-  closed(id: number, at: number): void {
+  recordClose(id: number, at: number): void {
     const known = this.all.get(id);
     if (known) this.all.set(id, { ...known, closedAt: at });
   }
 
   /** Returns the connections that were open or sent a heartbeat at or after `at`, in the order they were opened. */
-  since(at: number): RecordedConnection[] {
+  activeSince(at: number): RecordedConnection[] {
     return [...this.all.values()].filter(
       ({ heardAt, closedAt }) => heardAt >= at || closedAt === null || closedAt >= at,
     );

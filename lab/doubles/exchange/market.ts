@@ -3,14 +3,14 @@
  * agree.
  */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { symbolOf } from "../backend/pairs";
+import { exchangeSymbol } from "../backend/pairs";
 
 /** A pair that the double lists but the default catalog lacks, for rehearsing the addition of a pair. */
 const SPARE_PAIR = "LINK-USDT";
 /** The listed symbols, deduplicated: the app maps both Gold-USDT and XAUTUSDT to XAUT-USDT. */
-export const SYMBOLS: readonly string[] = [...new Set([...allPairs(DEFAULT_CATALOG), SPARE_PAIR].map(symbolOf))];
+export const SYMBOLS: readonly string[] = [...new Set([...allPairs(DEFAULT_CATALOG), SPARE_PAIR].map(exchangeSymbol))];
 
-const BASE: Readonly<Record<string, number>> = {
+const BASE_PRICES: Readonly<Record<string, number>> = {
   "XAUT-USDT": 4100,
   "PAXG-USDT": 4110,
   "ALGO-USDT": 0.18,
@@ -25,11 +25,11 @@ const BASE: Readonly<Record<string, number>> = {
 /** Interval between simulated trades. Their ids are consecutive, so a missing trade is detectable. */
 export const TRADE_INTERVAL_MS = 500;
 /** Start of the market's history, which ensures that a backfill terminates. */
-export const LISTED_AT = Date.UTC(2021, 0, 1);
+export const HISTORY_START_MS = Date.UTC(2021, 0, 1);
 /** The exchange settles funding every eight hours. */
 export const FUNDING_INTERVAL_MS = 8 * 3_600_000;
 
-const UNITS: Readonly<Record<string, number>> = {
+const INTERVAL_UNIT_MS: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
   d: 86_400_000,
@@ -40,12 +40,12 @@ const UNITS: Readonly<Record<string, number>> = {
 /** Converts an interval such as "1m" or "4h" to milliseconds, or undefined if it is invalid. A month has 30 days. */
 export function intervalMs(interval: string): number | undefined {
   const match = /^([1-9]\d?)([mhdwM])$/.exec(interval);
-  return match ? Number(match[1]) * UNITS[match[2]] : undefined;
+  return match ? Number(match[1]) * INTERVAL_UNIT_MS[match[2]] : undefined;
 }
 
 /** Decimal places of a symbol's price: about six significant digits. */
 export function pricePrecision(symbol: string): number {
-  return Math.max(2, 5 - Math.floor(Math.log10(BASE[symbol] ?? 1)));
+  return Math.max(2, 5 - Math.floor(Math.log10(BASE_PRICES[symbol] ?? 1)));
 }
 
 /**
@@ -53,7 +53,7 @@ export function pricePrecision(symbol: string): number {
  * within 3 % of the base price.
  */
 export function priceAt(symbol: string, atMs: number): number {
-  const base = BASE[symbol] ?? 1;
+  const base = BASE_PRICES[symbol] ?? 1;
   const phase = SYMBOLS.indexOf(symbol);
   const wave =
     0.02 * Math.sin(atMs / 7_200_000 + phase) +
@@ -93,16 +93,16 @@ export function candleAt(symbol: string, openTime: number, lengthMs: number, now
  * Returns up to `limit` candles that open in [from, to], oldest first. It selects the newest ones, or the oldest if
  * only `from` is given.
  */
-export function candles(
+export function candlesInRange(
   symbol: string,
   lengthMs: number,
   range: { readonly from?: number; readonly to?: number; readonly limit: number },
   nowMs: number,
 ): Candle[] {
   const newest = Math.floor(Math.min(range.to ?? nowMs, nowMs) / lengthMs) * lengthMs;
-  const asked =
+  const requestedStart =
     range.from === undefined ? newest - (range.limit - 1) * lengthMs : Math.ceil(range.from / lengthMs) * lengthMs;
-  const oldest = Math.max(asked, Math.ceil(LISTED_AT / lengthMs) * lengthMs);
+  const oldest = Math.max(requestedStart, Math.ceil(HISTORY_START_MS / lengthMs) * lengthMs);
   const count = Math.min(range.limit, Math.max(0, Math.floor((newest - oldest) / lengthMs) + 1));
   const first = range.from !== undefined && range.to === undefined ? oldest : newest - (count - 1) * lengthMs;
   return Array.from({ length: count }, (_, i) => candleAt(symbol, first + i * lengthMs, lengthMs, nowMs));
@@ -117,7 +117,7 @@ export interface Trade {
 }
 
 /** Returns the trade with the given id. Trades are numbered consecutively from the Unix epoch. */
-export function trade(symbol: string, id: number): Trade {
+export function tradeById(symbol: string, id: number): Trade {
   const at = id * TRADE_INTERVAL_MS;
   return {
     id,
@@ -132,7 +132,7 @@ export function trade(symbol: string, id: number): Trade {
 export const lastTradeId = (nowMs: number): number => Math.floor(nowMs / TRADE_INTERVAL_MS);
 
 /** Returns the order book's levels, best price first, as strings like the real exchange. */
-export function book(
+export function orderBookAt(
   symbol: string,
   levels: number,
   nowMs: number,

@@ -1,9 +1,9 @@
 /** Order endpoints of the exchange double. Every order is recorded, so duplicates are detectable. */
 import { priceAt, SYMBOLS } from "./market";
-import { failure, success, type Envelope } from "./rest";
+import { errorEnvelope, successEnvelope, type ResponseEnvelope } from "./rest";
 
 /** Maximum number of orders to keep. Older ones are dropped and reported as `forgotten`. */
-const MOST_ORDERS = 50_000;
+const MAX_ORDERS = 50_000;
 
 export interface Order {
   readonly orderId: string;
@@ -44,43 +44,43 @@ export class Orders {
   private refusedBySource: Record<string, number> = {};
 
   /** @param allowedAddresses the API key's IP allowlist. @default any address */
-  constructor(private readonly known?: readonly string[]) {}
+  constructor(private readonly allowedAddresses?: readonly string[]) {}
 
   /** Handles POST, GET and DELETE of /openApi/swap/v2/trade/order. */
-  call(request: SignedRequest, nowMs: number): Envelope {
+  handleOrderRequest(request: SignedRequest, nowMs: number): ResponseEnvelope {
     const { method, params } = request;
-    const refused = this.refusal(request);
+    const refused = this.checkAuthorization(request);
     if (refused) return refused;
     if (method === "POST") return this.place(request, nowMs);
     const order = this.find(params);
-    if (!order) return failure(80016, "order does not exist");
+    if (!order) return errorEnvelope(80016, "order does not exist");
     if (method === "DELETE") order.status = "CANCELLED";
-    return success({ order: shown(order) });
+    return successEnvelope({ order: serializeOrder(order) });
   }
 
   /** Lists open orders. The list is always empty, because every order is filled immediately. */
-  open(request: SignedRequest): Envelope {
-    return this.refusal(request) ?? success({ orders: [] });
+  listOpenOrders(request: SignedRequest): ResponseEnvelope {
+    return this.checkAuthorization(request) ?? successEnvelope({ orders: [] });
   }
 
-  private refusal(request: SignedRequest): Envelope | undefined {
+  private checkAuthorization(request: SignedRequest): ResponseEnvelope | undefined {
     const { source } = request;
-    const refused = unsigned(request);
-    if (refused || !this.known || this.known.includes(source)) return refused;
+    const refused = checkSignaturePresent(request);
+    if (refused || !this.allowedAddresses || this.allowedAddresses.includes(source)) return refused;
     this.refusedBySource[source] = (this.refusedBySource[source] ?? 0) + 1;
-    return failure(100419, `your current request IP ${source} does not match IP whitelist`);
+    return errorEnvelope(100419, `your current request IP ${source} does not match IP whitelist`);
   }
 
-  private place({ params, source, agent, at }: SignedRequest, nowMs: number): Envelope {
+  private place({ params, source, agent, at }: SignedRequest, nowMs: number): ResponseEnvelope {
     const given = params.get("symbol") ?? "";
     const symbol = SYMBOLS.find((listed) => listed.replace("-", "") === given) ?? given;
     const quantity = Number(params.get("quantity"));
-    if (!SYMBOLS.includes(symbol)) return failure(109425, `${symbol || "symbol"} not exist`);
-    if (!(quantity > 0)) return failure(109400, "quantity must be above 0");
+    if (!SYMBOLS.includes(symbol)) return errorEnvelope(109425, `${symbol || "symbol"} not exist`);
+    if (!(quantity > 0)) return errorEnvelope(109400, "quantity must be above 0");
     this.received += 1;
     const order: Order = {
       orderId: String(1_900_000_000_000_000_000n + BigInt(this.received)),
-      clientOrderId: clientIdOf(params),
+      clientOrderId: readClientOrderId(params),
       symbol,
       side: params.get("side") ?? "",
       positionSide: params.get("positionSide") ?? "",
@@ -95,12 +95,12 @@ export class Orders {
       agent,
     };
     this.all.push(order);
-    if (this.all.length > MOST_ORDERS) this.all.shift();
-    return success({ order: shown(order) });
+    if (this.all.length > MAX_ORDERS) this.all.shift();
+    return successEnvelope({ order: serializeOrder(order) });
   }
 
   private find(params: URLSearchParams): Order | undefined {
-    const [orderId, clientId] = [params.get("orderId"), clientIdOf(params)];
+    const [orderId, clientId] = [params.get("orderId"), readClientOrderId(params)];
     return this.all.findLast((order) => (orderId ? order.orderId === orderId : order.clientOrderId === clientId));
   }
 
@@ -153,21 +153,21 @@ export class Orders {
 }
 
 /** Returns the client order id parameter, which BingX spells clientOrderID and the app clientOrderId. */
-const clientIdOf = (params: URLSearchParams): string | null =>
+const readClientOrderId = (params: URLSearchParams): string | null =>
   params.get("clientOrderId") ?? params.get("clientOrderID");
 
 /**
  * Returns an error if the API key, signature or timestamp is missing. Their values are not verified, because the double
  * has no keys.
  */
-function unsigned({ params, apiKey }: SignedRequest): Envelope | undefined {
-  if (!apiKey) return failure(100413, "Incorrect apiKey: the header X-BX-APIKEY is missing");
-  if (!params.get("signature")) return failure(100001, "signature verification failed: the signature is missing");
-  if (!/^\d+$/.test(params.get("timestamp") ?? "")) return failure(100421, "timestamp is missing");
+function checkSignaturePresent({ params, apiKey }: SignedRequest): ResponseEnvelope | undefined {
+  if (!apiKey) return errorEnvelope(100413, "Incorrect apiKey: the header X-BX-APIKEY is missing");
+  if (!params.get("signature")) return errorEnvelope(100001, "signature verification failed: the signature is missing");
+  if (!/^\d+$/.test(params.get("timestamp") ?? "")) return errorEnvelope(100421, "timestamp is missing");
   return undefined;
 }
 
-function shown(order: Order): object {
+function serializeOrder(order: Order): object {
   const { orderId, symbol, side, positionSide, type, status, quantity, price, clientOrderId } = order;
   return {
     orderId,

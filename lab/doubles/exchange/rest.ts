@@ -1,129 +1,134 @@
 /** REST market data endpoints, with the paths, parameters and field names of BingX's swap API that the app uses. */
 import {
-  book,
-  candles,
+  orderBookAt,
+  candlesInRange,
   FUNDING_INTERVAL_MS,
   fundingRate,
   indexPrice,
   intervalMs,
   lastTradeId,
-  LISTED_AT,
+  HISTORY_START_MS,
   openInterest,
   priceAt,
   pricePrecision,
   SYMBOLS,
-  trade,
+  tradeById,
 } from "./market";
 
 /** Body of a BingX response. The HTTP status is 200 even for errors, which have a non-zero `code`. */
-export interface Envelope {
+export interface ResponseEnvelope {
   readonly code: number;
   readonly msg: string;
   readonly data?: unknown;
 }
 
-export const success = (data: unknown): Envelope => ({ code: 0, msg: "", data });
-export const failure = (code: number, msg: string): Envelope => ({ code, msg });
+export const successEnvelope = (data: unknown): ResponseEnvelope => ({ code: 0, msg: "", data });
+export const errorEnvelope = (code: number, msg: string): ResponseEnvelope => ({ code, msg });
 /** Returns the error for an unknown symbol, which the app recognizes by the text "not exist". */
-const unknownSymbol = (symbol: string): Envelope => failure(109425, `${symbol || "symbol"} not exist`);
-const badParameter = (what: string): Envelope => failure(109400, what);
+const unknownSymbolError = (symbol: string): ResponseEnvelope =>
+  errorEnvelope(109425, `${symbol || "symbol"} not exist`);
+const invalidParameterError = (what: string): ResponseEnvelope => errorEnvelope(109400, what);
 
-type Quote = (symbol: string, params: URLSearchParams, nowMs: number) => Envelope;
+type QuoteHandler = (symbol: string, params: URLSearchParams, nowMs: number) => ResponseEnvelope;
 
 const MAX_CANDLES = 1440;
 const MAX_ROWS = 1000;
-const text = (value: number): string => String(value);
+const formatNumber = (value: number): string => String(value);
 
-function limitOf(params: URLSearchParams, standard: number, most: number): number {
-  const limit = Number(params.get("limit") ?? standard);
-  return Number.isInteger(limit) && limit > 0 ? Math.min(limit, most) : standard;
+function readLimitParam(params: URLSearchParams, fallback: number, max: number): number {
+  const limit = Number(params.get("limit") ?? fallback);
+  return Number.isInteger(limit) && limit > 0 ? Math.min(limit, max) : fallback;
 }
 
-function timeOf(params: URLSearchParams, name: string): number | undefined {
+function readTimeParam(params: URLSearchParams, name: string): number | undefined {
   const value = Number(params.get(name) ?? Number.NaN);
   return Number.isFinite(value) && value > 0 ? value : undefined;
 }
 
-const klines: Quote = (symbol, params, nowMs) => {
+const getKlines: QuoteHandler = (symbol, params, nowMs) => {
   const length = intervalMs(params.get("interval") ?? "");
-  if (!length) return badParameter(`interval "${params.get("interval") ?? ""}" is none; use for example 1m`);
-  const rows = candles(
+  if (!length) return invalidParameterError(`interval "${params.get("interval") ?? ""}" is none; use for example 1m`);
+  const rows = candlesInRange(
     symbol,
     length,
-    { from: timeOf(params, "startTime"), to: timeOf(params, "endTime"), limit: limitOf(params, 500, MAX_CANDLES) },
+    {
+      from: readTimeParam(params, "startTime"),
+      to: readTimeParam(params, "endTime"),
+      limit: readLimitParam(params, 500, MAX_CANDLES),
+    },
     nowMs,
   );
   // The real exchange returns the newest candle first.
-  return success(
+  return successEnvelope(
     rows.reverse().map((c) => ({
-      open: text(c.open),
-      close: text(c.close),
-      high: text(c.high),
-      low: text(c.low),
-      volume: text(c.volume),
+      open: formatNumber(c.open),
+      close: formatNumber(c.close),
+      high: formatNumber(c.high),
+      low: formatNumber(c.low),
+      volume: formatNumber(c.volume),
       time: c.openTime,
     })),
   );
 };
 
-const depth: Quote = (symbol, params, nowMs) =>
-  success({ T: nowMs, ...book(symbol, limitOf(params, 20, MAX_ROWS), nowMs) });
+const getDepth: QuoteHandler = (symbol, params, nowMs) =>
+  successEnvelope({ T: nowMs, ...orderBookAt(symbol, readLimitParam(params, 20, MAX_ROWS), nowMs) });
 
-const trades: Quote = (symbol, params, nowMs) => {
+const getTrades: QuoteHandler = (symbol, params, nowMs) => {
   const last = lastTradeId(nowMs);
-  const rows = Array.from({ length: limitOf(params, 500, MAX_ROWS) }, (_, i) => trade(symbol, last - i));
-  return success(
+  const rows = Array.from({ length: readLimitParam(params, 500, MAX_ROWS) }, (_, i) => tradeById(symbol, last - i));
+  return successEnvelope(
     rows.map((t) => ({
       id: String(t.id),
       time: t.at,
       isBuyerMaker: t.isBuyerMaker,
-      price: text(t.price),
-      qty: text(t.quantity),
-      quoteQty: text(t.price * t.quantity),
+      price: formatNumber(t.price),
+      qty: formatNumber(t.quantity),
+      quoteQty: formatNumber(t.price * t.quantity),
     })),
   );
 };
 
-const funding: Quote = (symbol, params, nowMs) => {
-  const newest = Math.floor(Math.min(timeOf(params, "endTime") ?? nowMs, nowMs) / FUNDING_INTERVAL_MS);
-  const oldest = Math.ceil(Math.max(timeOf(params, "startTime") ?? 0, LISTED_AT) / FUNDING_INTERVAL_MS);
-  const count = Math.min(limitOf(params, 100, MAX_ROWS), Math.max(0, newest - oldest + 1));
-  return success(
+const getFundingRates: QuoteHandler = (symbol, params, nowMs) => {
+  const newest = Math.floor(Math.min(readTimeParam(params, "endTime") ?? nowMs, nowMs) / FUNDING_INTERVAL_MS);
+  const oldest = Math.ceil(Math.max(readTimeParam(params, "startTime") ?? 0, HISTORY_START_MS) / FUNDING_INTERVAL_MS);
+  const count = Math.min(readLimitParam(params, 100, MAX_ROWS), Math.max(0, newest - oldest + 1));
+  return successEnvelope(
     Array.from({ length: count }, (_, i) => (newest - i) * FUNDING_INTERVAL_MS).map((at) => ({
       symbol,
-      fundingRate: text(fundingRate(symbol, at)),
+      fundingRate: formatNumber(fundingRate(symbol, at)),
       fundingTime: at,
     })),
   );
 };
 
-const ticker: Quote = (symbol, _params, nowMs) => {
+const getTicker: QuoteHandler = (symbol, _params, nowMs) => {
   const [last, dayAgo] = [priceAt(symbol, nowMs), priceAt(symbol, nowMs - 86_400_000)];
-  return success({
+  return successEnvelope({
     symbol,
-    priceChange: text(last - dayAgo),
+    priceChange: formatNumber(last - dayAgo),
     priceChange24h: last - dayAgo,
     priceChangePercent: (((last - dayAgo) / dayAgo) * 100).toFixed(2),
-    lastPrice: text(last),
+    lastPrice: formatNumber(last),
     volume: "172800",
     time: nowMs,
   });
 };
 
-const premiumIndex: Quote = (symbol, _params, nowMs) =>
-  success({
+const getPremiumIndex: QuoteHandler = (symbol, _params, nowMs) =>
+  successEnvelope({
     symbol,
-    markPrice: text(priceAt(symbol, nowMs)),
-    indexPrice: text(indexPrice(symbol, nowMs)),
-    lastFundingRate: text(fundingRate(symbol, nowMs)),
+    markPrice: formatNumber(priceAt(symbol, nowMs)),
+    indexPrice: formatNumber(indexPrice(symbol, nowMs)),
+    lastFundingRate: formatNumber(fundingRate(symbol, nowMs)),
     nextFundingTime: (Math.floor(nowMs / FUNDING_INTERVAL_MS) + 1) * FUNDING_INTERVAL_MS,
     time: nowMs,
   });
 
-const interest: Quote = (symbol, _params, nowMs) =>
-  success({ symbol, openInterest: text(openInterest(symbol, nowMs)), time: nowMs });
+const getOpenInterest: QuoteHandler = (symbol, _params, nowMs) =>
+  successEnvelope({ symbol, openInterest: formatNumber(openInterest(symbol, nowMs)), time: nowMs });
 
-const contract = (symbol: string): object => ({
+const contractDetails = (symbol: string): object => ({
   symbol,
   contractId: String(SYMBOLS.indexOf(symbol) + 100),
   asset: symbol.split("-")[0],
@@ -139,26 +144,31 @@ const contract = (symbol: string): object => ({
 });
 
 /** Returns one symbol's contract, or all contracts if no symbol is given. */
-const contracts: Quote = (symbol, params) => success((params.has("symbol") ? [symbol] : SYMBOLS).map(contract));
+const getContracts: QuoteHandler = (symbol, params) =>
+  successEnvelope((params.has("symbol") ? [symbol] : SYMBOLS).map(contractDetails));
 
-const QUOTES: Readonly<Record<string, Quote>> = {
-  "/openApi/swap/v3/quote/klines": klines,
-  "/openApi/swap/v2/quote/klines": klines,
-  "/openApi/swap/v2/quote/depth": depth,
-  "/openApi/swap/v2/quote/trades": trades,
-  "/openApi/swap/v2/quote/fundingRate": funding,
-  "/openApi/swap/v2/quote/openInterest": interest,
-  "/openApi/swap/v2/quote/premiumIndex": premiumIndex,
-  "/openApi/swap/v2/quote/ticker": ticker,
-  "/openApi/swap/v2/quote/contracts": contracts,
+const QUOTE_HANDLERS: Readonly<Record<string, QuoteHandler>> = {
+  "/openApi/swap/v3/quote/klines": getKlines,
+  "/openApi/swap/v2/quote/klines": getKlines,
+  "/openApi/swap/v2/quote/depth": getDepth,
+  "/openApi/swap/v2/quote/trades": getTrades,
+  "/openApi/swap/v2/quote/fundingRate": getFundingRates,
+  "/openApi/swap/v2/quote/openInterest": getOpenInterest,
+  "/openApi/swap/v2/quote/premiumIndex": getPremiumIndex,
+  "/openApi/swap/v2/quote/ticker": getTicker,
+  "/openApi/swap/v2/quote/contracts": getContracts,
 };
 
 /** Handles a market data request. Returns undefined if the path is not a market data endpoint. */
-export function quote(path: string, params: URLSearchParams, nowMs: number): Envelope | undefined {
-  if (!Object.hasOwn(QUOTES, path))
-    return path === "/openApi/swap/v2/server/time" ? success({ serverTime: nowMs }) : undefined;
+export function handleMarketDataRequest(
+  path: string,
+  params: URLSearchParams,
+  nowMs: number,
+): ResponseEnvelope | undefined {
+  if (!Object.hasOwn(QUOTE_HANDLERS, path))
+    return path === "/openApi/swap/v2/server/time" ? successEnvelope({ serverTime: nowMs }) : undefined;
   const symbol = params.get("symbol") ?? "";
   if (!SYMBOLS.includes(symbol) && !(path.endsWith("/contracts") && !params.has("symbol")))
-    return unknownSymbol(symbol);
-  return QUOTES[path](symbol, params, nowMs);
+    return unknownSymbolError(symbol);
+  return QUOTE_HANDLERS[path](symbol, params, nowMs);
 }

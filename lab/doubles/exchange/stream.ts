@@ -1,12 +1,21 @@
 /** WebSocket market data: topics, message formats and send intervals. */
-import { book, candleAt, intervalMs, lastTradeId, priceAt, SYMBOLS, trade, TRADE_INTERVAL_MS } from "./market";
+import {
+  orderBookAt,
+  candleAt,
+  intervalMs,
+  lastTradeId,
+  priceAt,
+  SYMBOLS,
+  tradeById,
+  TRADE_INTERVAL_MS,
+} from "./market";
 
 /** Send interval of continuously changing data, short enough to reveal a gap of 100 ms. */
-const FAST_MS = 100;
+const FAST_TOPIC_INTERVAL_MS = 100;
 /** Send interval of the current candle. A shorter one would only repeat data. */
-const CANDLE_MS = 1_000;
+const CANDLE_TOPIC_INTERVAL_MS = 1_000;
 /** The exchange pings each client every five seconds. */
-export const PING_MS = 5_000;
+export const PING_INTERVAL_MS = 5_000;
 
 /** A WebSocket topic that clients can subscribe to. */
 export interface Topic {
@@ -17,9 +26,9 @@ export interface Topic {
   readonly message: (atMs: number) => object;
 }
 
-type Data = (symbol: string, atMs: number) => unknown;
+type PayloadBuilder = (symbol: string, atMs: number) => unknown;
 
-function topic(dataType: string, symbol: string, everyMs: number, data: Data): Topic {
+function createTopic(dataType: string, symbol: string, everyMs: number, data: PayloadBuilder): Topic {
   return {
     dataType,
     everyMs,
@@ -27,11 +36,11 @@ function topic(dataType: string, symbol: string, everyMs: number, data: Data): T
   };
 }
 
-const tradeData: Data = (symbol, at) => {
-  const { id, at: T, price, quantity, isBuyerMaker } = trade(symbol, lastTradeId(at));
+const tradeData: PayloadBuilder = (symbol, at) => {
+  const { id, at: T, price, quantity, isBuyerMaker } = tradeById(symbol, lastTradeId(at));
   return { t: String(id), T, E: at, s: symbol, p: String(price), q: String(quantity), m: isBuyerMaker };
 };
-const tickerData: Data = (symbol, at) => ({
+const tickerData: PayloadBuilder = (symbol, at) => ({
   e: "24hTicker",
   E: at,
   s: symbol,
@@ -39,20 +48,30 @@ const tickerData: Data = (symbol, at) => ({
   p: String(priceAt(symbol, at) - priceAt(symbol, at - 86_400_000)),
   v: "172800",
 });
-const markData: Data = (symbol, at) => ({ e: "markPriceUpdate", E: at, s: symbol, p: String(priceAt(symbol, at)) });
-const lastData: Data = (symbol, at) => ({ e: "lastPriceUpdate", E: at, s: symbol, p: String(priceAt(symbol, at)) });
-const bookTickerData: Data = (symbol, at) => {
+const markPriceData: PayloadBuilder = (symbol, at) => ({
+  e: "markPriceUpdate",
+  E: at,
+  s: symbol,
+  p: String(priceAt(symbol, at)),
+});
+const lastPriceData: PayloadBuilder = (symbol, at) => ({
+  e: "lastPriceUpdate",
+  E: at,
+  s: symbol,
+  p: String(priceAt(symbol, at)),
+});
+const bookTickerData: PayloadBuilder = (symbol, at) => {
   const {
     bids: [[b, B]],
     asks: [[a, A]],
-  } = book(symbol, 1, at);
+  } = orderBookAt(symbol, 1, at);
   return { e: "bookTicker", E: at, s: symbol, b, B, a, A };
 };
 const depthData =
-  (levels: number): Data =>
-  (symbol, at) => ({ ...book(symbol, levels, at), timestamp: at });
+  (levels: number): PayloadBuilder =>
+  (symbol, at) => ({ ...orderBookAt(symbol, levels, at), timestamp: at });
 const klineData =
-  (lengthMs: number): Data =>
+  (lengthMs: number): PayloadBuilder =>
   (symbol, at) => {
     const candle = candleAt(symbol, Math.floor(at / lengthMs) * lengthMs, lengthMs, at);
     return [
@@ -71,32 +90,36 @@ const klineData =
 const DEPTH_LEVELS = [5, 10, 20, 50, 100];
 
 /** Returns the topic for a data type such as "BTC-USDT@kline_1m", or undefined if it is unknown. */
-export function topicOf(dataType: string): Topic | undefined {
+export function parseTopic(dataType: string): Topic | undefined {
   const [symbol, kind, speed] = dataType.split("@");
   if (!SYMBOLS.includes(symbol) || !kind) return undefined;
   const depth = /^depth(\d+)$/.exec(kind);
   if (depth && DEPTH_LEVELS.includes(Number(depth[1]))) {
-    const every = speed === undefined ? FAST_MS : Number(/^(\d+)ms$/.exec(speed)?.[1]);
-    return every >= FAST_MS ? topic(dataType, symbol, every, depthData(Number(depth[1]))) : undefined;
+    const every = speed === undefined ? FAST_TOPIC_INTERVAL_MS : Number(/^(\d+)ms$/.exec(speed)?.[1]);
+    return every >= FAST_TOPIC_INTERVAL_MS
+      ? createTopic(dataType, symbol, every, depthData(Number(depth[1])))
+      : undefined;
   }
   if (speed !== undefined) return undefined;
   const kline = /^kline_(.+)$/.exec(kind);
   const length = kline ? intervalMs(kline[1]) : undefined;
-  if (length) return topic(dataType, symbol, CANDLE_MS, klineData(length));
-  const simple = SIMPLE[kind];
-  return simple && topic(dataType, symbol, simple.everyMs, simple.data);
+  if (length) return createTopic(dataType, symbol, CANDLE_TOPIC_INTERVAL_MS, klineData(length));
+  const simple = PARAMETERLESS_TOPICS[kind];
+  return simple && createTopic(dataType, symbol, simple.everyMs, simple.data);
 }
 
-const SIMPLE: Readonly<Record<string, { readonly everyMs: number; readonly data: Data } | undefined>> = {
+const PARAMETERLESS_TOPICS: Readonly<
+  Record<string, { readonly everyMs: number; readonly data: PayloadBuilder } | undefined>
+> = {
   trade: { everyMs: TRADE_INTERVAL_MS, data: tradeData },
-  ticker: { everyMs: FAST_MS, data: tickerData },
-  markPrice: { everyMs: FAST_MS, data: markData },
-  lastPrice: { everyMs: FAST_MS, data: lastData },
-  bookTicker: { everyMs: FAST_MS, data: bookTickerData },
+  ticker: { everyMs: FAST_TOPIC_INTERVAL_MS, data: tickerData },
+  markPrice: { everyMs: FAST_TOPIC_INTERVAL_MS, data: markPriceData },
+  lastPrice: { everyMs: FAST_TOPIC_INTERVAL_MS, data: lastPriceData },
+  bookTicker: { everyMs: FAST_TOPIC_INTERVAL_MS, data: bookTickerData },
 };
 
 /** Interval at which the server checks for due messages. It equals the interval of the fastest topic. */
-export const BEAT_MS = FAST_MS;
+export const PUBLISH_INTERVAL_MS = FAST_TOPIC_INTERVAL_MS;
 
 /**
  * Returns the send times of a topic in (lastMs, nowMs]: only the newest, except for trades, of which up to 100 are
@@ -111,7 +134,7 @@ export function dueTimes({ everyMs, dataType }: Topic, lastMs: number, nowMs: nu
 }
 
 /** Heartbeat that the worker double sends ten times a second, with its own monotonic timestamp. */
-export interface Tick {
+export interface WorkerHeartbeat {
   readonly kind: "tick";
   readonly instance: string;
   readonly job: string;
@@ -124,7 +147,11 @@ export interface Tick {
  */
 export function parseRequest(
   text: string,
-): { readonly id: string; readonly kind: "sub" | "unsub"; readonly dataType: string } | Tick | "pong" | undefined {
+):
+  | { readonly id: string; readonly kind: "sub" | "unsub"; readonly dataType: string }
+  | WorkerHeartbeat
+  | "pong"
+  | undefined {
   if (/^pong$/i.test(text)) return "pong";
   try {
     const { id, reqType, dataType, instance, job, at } = JSON.parse(text) as Record<string, unknown>;

@@ -7,7 +7,7 @@ import type { AppService } from "../../../contracts/services";
 type ProcessEnv = Readonly<Record<string, string | undefined>>;
 
 /** Returns one message per violation of the app's environment contract for a service. */
-export function contractBreaches(service: AppService, env: ProcessEnv): string[] {
+export function findContractViolations(service: AppService, env: ProcessEnv): string[] {
   const given = entriesFor(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
     if (value === undefined) return [];
@@ -27,21 +27,24 @@ export interface FrontendSettings {
 }
 
 /** Pairs that the app shows if it was built without a catalog (its frontend/src/config/marketCatalog.ts). */
-export const BUILT_IN = { gold: "XAUTUSDT,PAXGUSDT", crypto: "ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT" };
+export const DEFAULT_PAIRS = {
+  gold: "XAUTUSDT,PAXGUSDT",
+  crypto: "ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT",
+};
 
 /**
  * Reads the frontend's settings from the environment.
  * @throws Error that lists every contract violation
  */
-export function frontendSettings(env: ProcessEnv): FrontendSettings {
-  const errors = contractBreaches("frontend", env);
+export function readFrontendSettings(env: ProcessEnv): FrontendSettings {
+  const errors = findContractViolations("frontend", env);
   if (errors.length > 0)
     throw new Error(`the environment breaks the app's contract:\n${errors.map((e) => `  ${e}`).join("\n")}`);
   return {
     apiBaseUrl: env.API_BASE_URL ?? env.NEXT_PUBLIC_API_BASE_URL,
     apiToken: env.API_TOKEN,
     proxyTimeoutMs: Number(env.BACKEND_PROXY_TIMEOUT_MS ?? env.API_PROXY_TIMEOUT_MS ?? "45000"),
-    goldPairs: (env.NEXT_PUBLIC_MARKET_GOLD_PAIRS ?? BUILT_IN.gold).split(","),
-    cryptoPairs: (env.NEXT_PUBLIC_MARKET_CRYPTO_PAIRS ?? BUILT_IN.crypto).split(","),
+    goldPairs: (env.NEXT_PUBLIC_MARKET_GOLD_PAIRS ?? DEFAULT_PAIRS.gold).split(","),
+    cryptoPairs: (env.NEXT_PUBLIC_MARKET_CRYPTO_PAIRS ?? DEFAULT_PAIRS.crypto).split(","),
   };
 }

@@ -1,10 +1,10 @@
 /** The pages of the double. Like the app's, they render in the browser: the HTML names no pair, and a script holds the catalog. */
-import { BUILT_IN, type FrontendSettings } from "./environment";
+import { DEFAULT_PAIRS, type FrontendSettings } from "./environment";
 
 export const SCRIPT_PATH = "/_next/static/chunks/double.js";
 
 /** Browser code that shows the newest candle of each pair, fetched through the proxy. */
-const RENDER = `
+const RENDER_CANDLES_SCRIPT = `
 for (const section of document.querySelectorAll("[data-section]")) {
   for (const pair of catalog[section.dataset.section]) {
     const row = section.appendChild(document.createElement("li"));
@@ -20,15 +20,15 @@ for (const section of document.querySelectorAll("[data-section]")) {
 /**
  * Returns the pages' script. As in a build of the app, it contains each inlined pair list next to the default pairs.
  */
-export function script({ goldPairs, cryptoPairs }: Pick<FrontendSettings, "goldPairs" | "cryptoPairs">): string {
+export function renderScript({ goldPairs, cryptoPairs }: Pick<FrontendSettings, "goldPairs" | "cryptoPairs">): string {
   const list = (pairs: readonly string[], defaults: string): string =>
     `split(${JSON.stringify(pairs.join(","))},${JSON.stringify(defaults.split(","))})`;
   return `const split = (text, defaults) => (text ? text.split(",") : defaults);
-const catalog = { gold: ${list(goldPairs, BUILT_IN.gold)}, crypto: ${list(cryptoPairs, BUILT_IN.crypto)} };${RENDER}`;
+const catalog = { gold: ${list(goldPairs, DEFAULT_PAIRS.gold)}, crypto: ${list(cryptoPairs, DEFAULT_PAIRS.crypto)} };${RENDER_CANDLES_SCRIPT}`;
 }
 
 /** Returns the HTML for a path, or undefined if the double has no such page. */
-export function page(path: string): string | undefined {
+export function renderPage(path: string): string | undefined {
   const sections = ["gold", "crypto"].filter((name) => path === "/" || path === `/${name}`);
   if (sections.length === 0) return undefined;
   return `<!doctype html>

@@ -1,10 +1,10 @@
 /** Entry point of the frontend double. Like `next start`, it listens on PORT (3000). */
-import { answer } from "./app";
-import { frontendSettings } from "./environment";
+import { handleRequest } from "./app";
+import { readFrontendSettings } from "./environment";
 
 const settings = (() => {
   try {
-    return frontendSettings(process.env);
+    return readFrontendSettings(process.env);
   } catch (error) {
     console.error(`frontend double: ${error instanceof Error ? error.message : String(error)}`);
     process.exit(1);
@@ -16,7 +16,7 @@ const server = Bun.serve({
   hostname: "0.0.0.0",
   // The proxy has its own 45 s timeout; Bun would close an idle request after 10 s.
   idleTimeout: 0,
-  fetch: (request) => answer(request, settings),
+  fetch: (request) => handleRequest(request, settings),
 });
 console.log(
   `frontend double: listening on ${server.port}, /api/backend goes to ${settings.apiBaseUrl ?? "port 8787 of the host that is asked"}`,

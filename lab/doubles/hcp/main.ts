@@ -11,7 +11,7 @@ const { values } = parseArgs({
 void HcpDouble.start({ ...values, port: Number(values.port ?? 0) }).then((double) => {
   process.stdout.write(`a double of HCP Terraform, nothing is kept when it ends
 backend: { kind: "hcp", hostname: "${double.hostname}", organization: "${double.organization.name}", project: "tv-goldviewfx", workspacePrefix: "gvfx-production" }
-export TFE_TOKEN=${double.token} SSL_CERT_FILE=${double.authorityFile} NODE_EXTRA_CA_CERTS=${double.authorityFile}
+export TFE_TOKEN=${double.token} SSL_CERT_FILE=${double.caFile} NODE_EXTRA_CA_CERTS=${double.caFile}
 `);
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => void double.close());
 });

@@ -3,7 +3,17 @@
  * Based on go-tfe v1.111.2: organization.go, project.go, agent_pool.go, workspace.go, run_trigger.go, variable.go,
  * variable_set.go.
  */
-import { DONE, found, made, NOT_FOUND, page, refused, type Reply, type Request, type Route } from "./protocol";
+import {
+  NO_CONTENT,
+  okReply,
+  createdReply,
+  NOT_FOUND,
+  paginatedReply,
+  errorReply,
+  type Reply,
+  type Request,
+  type Route,
+} from "./protocol";
 
 export interface Variable {
   readonly key: string;
@@ -35,16 +45,16 @@ export interface Workspace {
   lockedByOther?: boolean;
 }
 
-interface Document {
+interface JsonApiResource {
   readonly attributes: Readonly<Record<string, unknown>>;
-  readonly relationships?: { readonly project?: Related; readonly sourceable?: Related };
+  readonly relationships?: { readonly project?: JsonApiRelationship; readonly sourceable?: JsonApiRelationship };
 }
-interface Related {
+interface JsonApiRelationship {
   readonly data: { readonly id: string };
 }
 
 /** Attributes of a new workspace, unless the request sets them. */
-const DEFAULTS = {
+const WORKSPACE_DEFAULTS = {
   "execution-mode": "remote",
   "auto-apply": false,
   "global-remote-state": false,
@@ -54,7 +64,7 @@ const DEFAULTS = {
   locked: false,
 };
 /** Workspace permissions reported to every client: those of an administrator. */
-const PERMISSIONS = {
+const ADMIN_PERMISSIONS = {
   "can-update": true,
   "can-lock": true,
   "can-unlock": true,
@@ -84,11 +94,11 @@ export class Organization {
     return this.workspaces.find(({ attributes }) => attributes.name === name);
   }
 
-  nameOf(id: string): string {
-    return String(this.withId(id)?.attributes.name);
+  workspaceName(id: string): string {
+    return String(this.findWorkspaceById(id)?.attributes.name);
   }
 
-  withId(id: string): Workspace | undefined {
+  findWorkspaceById(id: string): Workspace | undefined {
     return this.workspaces.find((workspace) => workspace.id === id);
   }
 
@@ -96,11 +106,11 @@ export class Organization {
     return `${kind}-${(this.serial += 1)}`;
   }
 
-  document({ id, attributes, project }: Workspace): object {
+  workspaceDocument({ id, attributes, project }: Workspace): object {
     return {
       id,
       type: "workspaces",
-      attributes: { ...attributes, permissions: PERMISSIONS },
+      attributes: { ...attributes, permissions: ADMIN_PERMISSIONS },
       relationships: {
         project: { data: { id: project, type: "projects" } },
         organization: { data: { id: this.name, type: "organizations" } },
@@ -109,66 +119,79 @@ export class Organization {
   }
 
   routes(): Route[] {
-    const own = `^/organizations/${this.name}`;
-    const list = (request: Request, entries: readonly object[]): Reply => page(request, entries, this.pageSize);
+    const organizationPath = `^/organizations/${this.name}`;
+    const list = (request: Request, entries: readonly object[]): Reply =>
+      paginatedReply(request, entries, this.pageSize);
     const named = (type: string, names: ReadonlyMap<string, string>): object[] =>
       [...names].map(([name, id]) => ({ id, type, attributes: { name } }));
-    const of =
+    const withWorkspace =
       (answer: (workspace: Workspace, request: Request) => Reply) =>
       (request: Request, id: string): Reply => {
-        const workspace = this.withId(id);
+        const workspace = this.findWorkspaceById(id);
         return workspace ? answer(workspace, request) : NOT_FOUND;
       };
-    const sets = (request: Request, holds: (set: VariableSet) => boolean): Reply =>
+    const sets = (request: Request, matches: (set: VariableSet) => boolean): Reply =>
       list(
         request,
         this.variableSets
-          .filter(holds)
+          .filter(matches)
           .map(({ id, name, global }) => ({ id, type: "varsets", attributes: { name, global } })),
       );
     return [
       [
         "GET",
-        new RegExp(`${own}/entitlement-set$`),
+        new RegExp(`${organizationPath}/entitlement-set$`),
         () =>
-          found({
+          okReply({
             id: "org-1",
             type: "entitlement-sets",
             attributes: { operations: this.operations, "state-storage": true, agents: this.operations },
           }),
       ],
-      ["GET", new RegExp(`${own}/projects$`), (request) => list(request, named("projects", this.projects))],
-      [
-        "POST",
-        new RegExp(`${own}/projects$`),
-        ({ data }) => this.createProject(String((data as Document).attributes.name)),
-      ],
-      ["GET", new RegExp(`${own}/agent-pools$`), (request) => list(request, named("agent-pools", this.pools))],
-      ["GET", new RegExp(`${own}/varsets$`), (request) => sets(request, () => true)],
-      ["POST", new RegExp(`${own}/workspaces$`), ({ data }) => this.createWorkspace(data as Document)],
       [
         "GET",
-        new RegExp(`${own}/workspaces/([^/]+)$`),
+        new RegExp(`${organizationPath}/projects$`),
+        (request) => list(request, named("projects", this.projects)),
+      ],
+      [
+        "POST",
+        new RegExp(`${organizationPath}/projects$`),
+        ({ data }) => this.createProject(String((data as JsonApiResource).attributes.name)),
+      ],
+      [
+        "GET",
+        new RegExp(`${organizationPath}/agent-pools$`),
+        (request) => list(request, named("agent-pools", this.pools)),
+      ],
+      ["GET", new RegExp(`${organizationPath}/varsets$`), (request) => sets(request, () => true)],
+      [
+        "POST",
+        new RegExp(`${organizationPath}/workspaces$`),
+        ({ data }) => this.createWorkspace(data as JsonApiResource),
+      ],
+      [
+        "GET",
+        new RegExp(`${organizationPath}/workspaces/([^/]+)$`),
         (_request, name) => {
           const workspace = this.workspace(decodeURIComponent(name));
-          return workspace ? found(this.document(workspace)) : NOT_FOUND;
+          return workspace ? okReply(this.workspaceDocument(workspace)) : NOT_FOUND;
         },
       ],
-      ["GET", /^\/workspaces\/([^/]+)$/, of((workspace) => found(this.document(workspace)))],
+      ["GET", /^\/workspaces\/([^/]+)$/, withWorkspace((workspace) => okReply(this.workspaceDocument(workspace)))],
       [
         "PATCH",
         /^\/workspaces\/([^/]+)$/,
-        of((workspace, { data }) => {
-          const { attributes, relationships } = data as Document;
+        withWorkspace((workspace, { data }) => {
+          const { attributes, relationships } = data as JsonApiResource;
           Object.assign(workspace.attributes, attributes);
           workspace.project = relationships?.project?.data.id ?? workspace.project;
-          return found(this.document(workspace));
+          return okReply(this.workspaceDocument(workspace));
         }),
       ],
       [
         "GET",
         /^\/workspaces\/([^/]+)\/relationships\/remote-state-consumers$/,
-        of(({ readers }, request) =>
+        withWorkspace(({ readers }, request) =>
           list(
             request,
             readers.map((id) => ({ id, type: "workspaces" })),
@@ -178,17 +201,17 @@ export class Organization {
       [
         "POST",
         /^\/workspaces\/([^/]+)\/relationships\/remote-state-consumers$/,
-        of((workspace, { data }) => this.share(workspace, data, true)),
+        withWorkspace((workspace, { data }) => this.updateStateConsumers(workspace, data, true)),
       ],
       [
         "DELETE",
         /^\/workspaces\/([^/]+)\/relationships\/remote-state-consumers$/,
-        of((workspace, { data }) => this.share(workspace, data, false)),
+        withWorkspace((workspace, { data }) => this.updateStateConsumers(workspace, data, false)),
       ],
       [
         "GET",
         /^\/workspaces\/([^/]+)\/run-triggers$/,
-        of(({ triggers }, request) =>
+        withWorkspace(({ triggers }, request) =>
           list(
             request,
             triggers.map(({ id, source }) => ({
@@ -202,10 +225,13 @@ export class Organization {
       [
         "POST",
         /^\/workspaces\/([^/]+)\/run-triggers$/,
-        of((workspace, { data }) => {
-          const trigger = { id: this.newId("rt"), source: (data as Document).relationships!.sourceable!.data.id };
+        withWorkspace((workspace, { data }) => {
+          const trigger = {
+            id: this.newId("rt"),
+            source: (data as JsonApiResource).relationships!.sourceable!.data.id,
+          };
           workspace.triggers.push(trigger);
-          return made({ id: trigger.id, type: "run-triggers" });
+          return createdReply({ id: trigger.id, type: "run-triggers" });
         }),
       ],
       [
@@ -214,23 +240,23 @@ export class Organization {
         (_request, trigger) => {
           for (const workspace of this.workspaces)
             workspace.triggers = workspace.triggers.filter(({ id }) => id !== trigger);
-          return DONE;
+          return NO_CONTENT;
         },
       ],
       [
         "GET",
         /^\/workspaces\/([^/]+)\/vars$/,
-        of(({ variables }, request) => list(request, variables.map(variableDocument))),
+        withWorkspace(({ variables }, request) => list(request, variables.map(variableDocument))),
       ],
       [
         "POST",
         /^\/workspaces\/([^/]+)\/vars$/,
-        of((workspace, { data }) => {
-          const variable = (data as Document).attributes as unknown as Variable;
+        withWorkspace((workspace, { data }) => {
+          const variable = (data as JsonApiResource).attributes as unknown as Variable;
           if (workspace.variables.some(({ key }) => key === variable.key))
-            return refused(422, "invalid attribute", "Key has already been taken");
+            return errorReply(422, "invalid attribute", "Key has already been taken");
           workspace.variables.push({ key: variable.key, value: variable.value, sensitive: variable.sensitive });
-          return made(variableDocument(variable, workspace.variables.length));
+          return createdReply(variableDocument(variable, workspace.variables.length));
         }),
       ],
       [
@@ -253,33 +279,33 @@ export class Organization {
   }
 
   private createProject(name: string): Reply {
-    if (this.projects.has(name)) return refused(422, "invalid attribute", "Name has already been taken");
+    if (this.projects.has(name)) return errorReply(422, "invalid attribute", "Name has already been taken");
     const id = this.newId("prj");
     this.projects.set(name, id);
-    return made({ id, type: "projects", attributes: { name } });
+    return createdReply({ id, type: "projects", attributes: { name } });
   }
 
-  private createWorkspace({ attributes, relationships }: Document): Reply {
+  private createWorkspace({ attributes, relationships }: JsonApiResource): Reply {
     if (this.workspace(String(attributes.name)))
-      return refused(422, "invalid attribute", "Name has already been taken");
+      return errorReply(422, "invalid attribute", "Name has already been taken");
     const workspace: Workspace = {
       id: this.newId("ws"),
-      attributes: { ...DEFAULTS, ...attributes },
+      attributes: { ...WORKSPACE_DEFAULTS, ...attributes },
       project: relationships?.project?.data.id ?? "prj-default",
       readers: [],
       triggers: [],
       variables: [],
     };
     this.workspaces.push(workspace);
-    return made(this.document(workspace));
+    return createdReply(this.workspaceDocument(workspace));
   }
 
-  private share(workspace: Workspace, data: unknown, may: boolean): Reply {
+  private updateStateConsumers(workspace: Workspace, data: unknown, allow: boolean): Reply {
     const named = (data as readonly { readonly id: string }[]).map(({ id }) => id);
     // go-tfe never sends an empty list when it adds or removes consumers.
-    if (named.length === 0) return refused(422, "invalid attribute", "Data can't be blank");
-    workspace.readers = [...workspace.readers.filter((id) => !named.includes(id)), ...(may ? named : [])];
-    return DONE;
+    if (named.length === 0) return errorReply(422, "invalid attribute", "Data can't be blank");
+    workspace.readers = [...workspace.readers.filter((id) => !named.includes(id)), ...(allow ? named : [])];
+    return NO_CONTENT;
   }
 }
 

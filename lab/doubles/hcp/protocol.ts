@@ -21,19 +21,19 @@ export interface Reply {
 /** An API route. The handler's `parts` are the capture groups of the path pattern. */
 export type Route = readonly [method: string, path: RegExp, answer: (request: Request, ...parts: string[]) => Reply];
 
-export const found = (data: unknown): Reply => ({ status: 200, body: { data } });
-export const made = (data: unknown): Reply => ({ status: 201, body: { data } });
-export const DONE: Reply = { status: 204 };
+export const okReply = (data: unknown): Reply => ({ status: 200, body: { data } });
+export const createdReply = (data: unknown): Reply => ({ status: 201, body: { data } });
+export const NO_CONTENT: Reply = { status: 204 };
 
-export function refused(status: number, title: string, detail?: string): Reply {
+export function errorReply(status: number, title: string, detail?: string): Reply {
   return { status, body: { errors: [{ status: String(status), title, detail }] } };
 }
 /** The 404 response, which HCP Terraform also returns to a client that may not see an object. */
-export const NOT_FOUND = refused(404, "not found");
+export const NOT_FOUND = errorReply(404, "not found");
 
 /** Returns the requested page of a list. @param maxPageSize upper limit on the page size that the request asks for */
-export function page({ url }: Request, list: readonly object[], most: number): Reply {
-  const size = Math.min(Number(url.searchParams.get("page[size]") ?? 20), most);
+export function paginatedReply({ url }: Request, list: readonly object[], maxPageSize: number): Reply {
+  const size = Math.min(Number(url.searchParams.get("page[size]") ?? 20), maxPageSize);
   const current = Number(url.searchParams.get("page[number]") ?? 1);
   const pages = Math.max(1, Math.ceil(list.length / size));
   const pagination = {

@@ -7,8 +7,17 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Organization, Workspace } from "./organization";
-import { found, made, NOT_FOUND, page, refused, type Reply, type Request, type Route } from "./protocol";
-import type { States } from "./states";
+import {
+  okReply,
+  createdReply,
+  NOT_FOUND,
+  paginatedReply,
+  errorReply,
+  type Reply,
+  type Request,
+  type Route,
+} from "./protocol";
+import type { StateVersions } from "./states";
 
 interface Configuration {
   readonly id: string;
@@ -16,7 +25,7 @@ interface Configuration {
   archive?: Buffer;
 }
 
-type Status =
+type RunStatus =
   | "pending"
   | "planning"
   | "planned"
@@ -28,7 +37,7 @@ type Status =
   | "errored"
   | "discarded";
 
-interface Asked {
+interface RunOptions {
   readonly "save-plan"?: boolean;
   readonly "auto-apply"?: boolean;
   readonly refresh?: boolean;
@@ -40,8 +49,8 @@ interface Run {
   readonly id: string;
   readonly workspace: Workspace;
   readonly configuration?: Configuration;
-  readonly asked: Asked;
-  status: Status;
+  readonly requestedOptions: RunOptions;
+  status: RunStatus;
   /** The agent's working directory for this run. */
   folder?: string;
   /** The plan, as printed by `terraform show -json`. */
@@ -49,12 +58,12 @@ interface Run {
   readonly logs: { plan?: string; apply?: string };
 }
 
-const ENDED: readonly Status[] = ["planned_and_finished", "applied", "errored", "discarded"];
-const CONFIRMABLE: readonly Status[] = ["planned", "planned_and_saved"];
+const FINAL_STATUSES: readonly RunStatus[] = ["planned_and_finished", "applied", "errored", "discarded"];
+const CONFIRMABLE_STATUSES: readonly RunStatus[] = ["planned", "planned_and_saved"];
 /** First lines of an agent's log. Terraform skips them when it prints an apply log. */
-const HEADER = "Terraform v1.11.4\non linux_amd64\nInitializing plugins and modules...\n";
+const LOG_HEADER = "Terraform v1.11.4\non linux_amd64\nInitializing plugins and modules...\n";
 /** Control characters that mark the start and end of a log. */
-const [BEGIN, END] = ["\u0002", "\u0003"];
+const [LOG_START, LOG_END] = ["\u0002", "\u0003"];
 
 export class Runs {
   private readonly configurations: Configuration[] = [];
@@ -63,7 +72,7 @@ export class Runs {
   /** @param address returns the server's base URL, for upload and download links */
   constructor(
     private readonly organization: Organization,
-    private readonly states: States,
+    private readonly states: StateVersions,
     private readonly address: () => string,
   ) {}
 
@@ -71,11 +80,11 @@ export class Runs {
    * Simulates a run triggered by another workspace's apply. The run is planned, and blocks the workspace until it is
    * confirmed or discarded.
    */
-  triggered(workspace: string): void {
+  addTriggeredRun(workspace: string): void {
     this.runs.push({
       id: this.organization.newId("run"),
       workspace: this.organization.workspace(workspace)!,
-      asked: {},
+      requestedOptions: {},
       status: "planned",
       logs: {},
     });
@@ -92,8 +101,8 @@ export class Runs {
   }
 
   routes(): Route[] {
-    const own = `^/organizations/${this.organization.name}`;
-    const of =
+    const organizationPath = `^/organizations/${this.organization.name}`;
+    const withRun =
       (answer: (run: Run, request: Request) => Reply) =>
       (request: Request, id: string): Reply => {
         const run = this.runs.find((one) => one.id === id);
@@ -116,30 +125,33 @@ export class Runs {
           const { speculative } = (data as { readonly attributes: { readonly speculative: boolean } }).attributes;
           const configuration = { id: this.organization.newId("cv"), speculative };
           this.configurations.push(configuration);
-          return made(this.configurationDocument(configuration));
+          return createdReply(this.configurationDocument(configuration));
         },
       ],
       [
         "GET",
         /^\/configuration-versions\/([^/]+)$/,
-        (_request, id) => found(this.configurationDocument(this.configurations.find((one) => one.id === id)!)),
+        (_request, id) => okReply(this.configurationDocument(this.configurations.find((one) => one.id === id)!)),
       ],
       ["POST", /^\/runs$/, ({ data }) => this.create(data as RunDocument)],
       // A plan and an apply have the id of their run.
       [
         "GET",
         /^\/runs\/([^/]+)$/,
-        of((run) => ({
+        withRun((run) => ({
           status: 200,
-          body: { data: this.document(run), included: [log(run, "plan"), this.organization.document(run.workspace)] },
+          body: {
+            data: this.runDocument(run),
+            included: [log(run, "plan"), this.organization.workspaceDocument(run.workspace)],
+          },
         })),
       ],
-      ["GET", /^\/runs\/[^/]+\/(?:run-events|task-stages)$/, (request) => page(request, [], 100)],
+      ["GET", /^\/runs\/[^/]+\/(?:run-events|task-stages)$/, (request) => paginatedReply(request, [], 100)],
       [
         "POST",
         /^\/runs\/([^/]+)\/actions\/apply$/,
-        of((run) => {
-          if (!CONFIRMABLE.includes(run.status)) return refused(409, "transition not allowed");
+        withRun((run) => {
+          if (!CONFIRMABLE_STATUSES.includes(run.status)) return errorReply(409, "transition not allowed");
           run.status = "confirmed";
           void this.apply(run);
           return { status: 202 };
@@ -149,23 +161,23 @@ export class Runs {
         "GET",
         /^\/workspaces\/([^/]+)\/runs$/,
         (request, id) =>
-          page(
+          paginatedReply(
             request,
             this.runs
               .filter(({ workspace }) => workspace.id === id)
               .reverse()
-              .map((run) => this.document(run)),
+              .map((run) => this.runDocument(run)),
             100,
           ),
       ],
-      ["GET", new RegExp(`${own}/runs/queue$`), (request) => page(request, [], 100)],
-      ["GET", /^\/plans\/([^/]+)$/, of((run) => found(log(run, "plan")))],
+      ["GET", new RegExp(`${organizationPath}/runs/queue$`), (request) => paginatedReply(request, [], 100)],
+      ["GET", /^\/plans\/([^/]+)$/, withRun((run) => okReply(log(run, "plan")))],
       [
         "GET",
         /^\/plans\/([^/]+)\/json-output(?:-redacted)?$/,
-        of(({ plan }) => (plan ? { status: 200, body: plan } : NOT_FOUND)),
+        withRun(({ plan }) => (plan ? { status: 200, body: plan } : NOT_FOUND)),
       ],
-      ["GET", /^\/applies\/([^/]+)$/, of((run) => found(log(run, "apply")))],
+      ["GET", /^\/applies\/([^/]+)$/, withRun((run) => okReply(log(run, "apply")))],
     ];
   }
 
@@ -187,7 +199,10 @@ export class Runs {
           const [offset, limit] = ["offset", "limit"].map((name) => Number(url.searchParams.get(name)));
           return {
             status: 200,
-            body: Buffer.from(text === undefined ? "" : BEGIN + HEADER + text + END).subarray(offset, offset + limit),
+            body: Buffer.from(text === undefined ? "" : LOG_START + LOG_HEADER + text + LOG_END).subarray(
+              offset,
+              offset + limit,
+            ),
           };
         },
       ],
@@ -195,27 +210,27 @@ export class Runs {
   }
 
   private create({ attributes, relationships }: RunDocument): Reply {
-    const workspace = this.organization.withId(relationships.workspace.data.id)!;
+    const workspace = this.organization.findWorkspaceById(relationships.workspace.data.id)!;
     const run: Run = {
       id: this.organization.newId("run"),
       workspace,
       configuration: this.configurations.find(({ id }) => id === relationships["configuration-version"].data.id),
-      asked: attributes,
+      requestedOptions: attributes,
       status: "pending",
       logs: {},
     };
     this.runs.push(run);
     void this.plan(run);
-    return made(this.document(run));
+    return createdReply(this.runDocument(run));
   }
 
   private async plan(run: Run): Promise<void> {
-    const { asked, configuration, workspace } = run;
-    await until(() => workspace.attributes.locked !== true);
+    const { requestedOptions: asked, configuration, workspace } = run;
+    await waitUntil(() => workspace.attributes.locked !== true);
     run.status = "planning";
     run.folder = mkdtempSync(join(tmpdir(), "gvfx-hcp-run-"));
     writeFileSync(join(run.folder, "configuration.tar.gz"), configuration!.archive!);
-    await program(run, "tar", "-xzf", "configuration.tar.gz");
+    await runProgram(run, "tar", "-xzf", "configuration.tar.gz");
     // Remove the configuration's `cloud` block, because the agent supplies the state as a local file.
     const text = join(run.folder, "cdk.tf.json");
     const { terraform, ...stack } = JSON.parse(readFileSync(text, "utf8")) as { readonly terraform: object };
@@ -228,10 +243,10 @@ export class Runs {
       ...(asked["replace-addrs"] ?? []).map((address) => `-replace=${address}`),
       ...(asked.refresh === false ? ["-refresh=false"] : []),
     ];
-    const init = await program(run, "terraform", "init", "-input=false", "-no-color");
+    const init = await runProgram(run, "terraform", "init", "-input=false", "-no-color");
     const planned =
       init.status === 0
-        ? await program(
+        ? await runProgram(
             run,
             "terraform",
             "plan",
@@ -243,7 +258,7 @@ export class Runs {
           )
         : init;
     if (planned.status === 2)
-      run.plan = Buffer.from((await program(run, "terraform", "show", "-json", "it.tfplan")).output);
+      run.plan = Buffer.from((await runProgram(run, "terraform", "show", "-json", "it.tfplan")).output);
     run.status =
       planned.status === 0
         ? "planned_and_finished"
@@ -254,24 +269,31 @@ export class Runs {
             : asked["save-plan"]
               ? "planned_and_saved"
               : "planned";
-    run.logs.plan = planned.said;
+    run.logs.plan = planned.combinedOutput;
     if (run.status === "planned" && asked["auto-apply"]) await this.apply(run);
   }
 
   private async apply(run: Run): Promise<void> {
     // Wait for the workspace's other runs to end. Saved plans do not block the workspace.
-    await until(() =>
+    await waitUntil(() =>
       this.runs.every(
         (other) =>
           other === run ||
           other.workspace !== run.workspace ||
           other.status === "planned_and_saved" ||
-          ENDED.includes(other.status),
+          FINAL_STATUSES.includes(other.status),
       ),
     );
     run.status = "applying";
-    const { status, said } = await program(run, "terraform", "apply", "-input=false", "-no-color", "it.tfplan");
-    this.states.keep(run.workspace, readFileSync(join(run.folder!, "terraform.tfstate")));
+    const { status, combinedOutput: said } = await runProgram(
+      run,
+      "terraform",
+      "apply",
+      "-input=false",
+      "-no-color",
+      "it.tfplan",
+    );
+    this.states.saveState(run.workspace, readFileSync(join(run.folder!, "terraform.tfstate")));
     run.status = status === 0 ? "applied" : "errored";
     run.logs.apply = said;
   }
@@ -288,7 +310,7 @@ export class Runs {
     };
   }
 
-  private document(run: Run): object {
+  private runDocument(run: Run): object {
     const { id, workspace, status } = run;
     const to = (type: string, other = id): object => ({ data: { id: other, type } });
     return {
@@ -298,9 +320,9 @@ export class Runs {
         status,
         "has-changes": hasChanges(run),
         actions: {
-          "is-confirmable": CONFIRMABLE.includes(status),
+          "is-confirmable": CONFIRMABLE_STATUSES.includes(status),
           "is-cancelable": status === "pending",
-          "is-discardable": CONFIRMABLE.includes(status),
+          "is-discardable": CONFIRMABLE_STATUSES.includes(status),
         },
         permissions: { "can-apply": true },
       },
@@ -310,7 +332,7 @@ export class Runs {
 }
 
 interface RunDocument {
-  readonly attributes: Asked;
+  readonly attributes: RunOptions;
   readonly relationships: Readonly<
     Record<"workspace" | "configuration-version", { readonly data: { readonly id: string } }>
   >;
@@ -318,16 +340,16 @@ interface RunDocument {
 
 const hasChanges = ({ plan, status }: Run): boolean => plan !== undefined || status === "planned";
 
-async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((done) => setTimeout(done, 100));
+async function waitUntil(condition: () => boolean): Promise<void> {
+  while (!condition()) await new Promise((done) => setTimeout(done, 100));
 }
 
 /** Runs a program with the credentials of the workspace, not with the client's. */
-function program(
+function runProgram(
   { folder, workspace }: Run,
   name: string,
   ...args: string[]
-): Promise<{ readonly status: number; readonly output: string; readonly said: string }> {
+): Promise<{ readonly status: number; readonly output: string; readonly combinedOutput: string }> {
   const env = {
     PATH: process.env.PATH,
     TF_CLI_CONFIG_FILE: process.env.TF_CLI_CONFIG_FILE,
@@ -337,7 +359,7 @@ function program(
   };
   return new Promise((done) =>
     execFile(name, args, { cwd: folder, env, maxBuffer: 2 ** 28 }, (error, stdout, stderr) =>
-      done({ status: error ? Number(error.code ?? 1) : 0, output: stdout, said: stdout + stderr }),
+      done({ status: error ? Number(error.code ?? 1) : 0, output: stdout, combinedOutput: stdout + stderr }),
     ),
   );
 }

@@ -6,11 +6,11 @@ import http from "node:http";
 import https from "node:https";
 import type { AddressInfo } from "node:net";
 import { rmSync } from "node:fs";
-import { makeAuthority, type Authority } from "../cloud/authority";
+import { createTemporaryCa, type TemporaryCa } from "../cloud/certificate-authority";
 import { Organization } from "./organization";
-import { NOT_FOUND, refused, type Reply, type Route } from "./protocol";
+import { NOT_FOUND, errorReply, type Reply, type Route } from "./protocol";
 import { Runs } from "./runs";
-import { States } from "./states";
+import { StateVersions } from "./states";
 
 export interface HcpDoubleOptions {
   /** Port to listen on. @default any free port */
@@ -26,24 +26,24 @@ export interface HcpDoubleOptions {
 }
 
 /** Terraform's service discovery document, which gives the path of the API. */
-const DISCOVERY = { "tfe.v2": "/api/v2/", "tfe.v2.1": "/api/v2/", "tfe.v2.2": "/api/v2/" };
-const API = "/api/v2";
+const DISCOVERY_DOCUMENT = { "tfe.v2": "/api/v2/", "tfe.v2.1": "/api/v2/", "tfe.v2.2": "/api/v2/" };
+const API_PREFIX = "/api/v2";
 
 export class HcpDouble {
   /** Method and path of each mutating API request, oldest first. */
   readonly changes: string[] = [];
   /** If set to n, the n-th mutating request returns 500 and has no effect. */
-  failsAt: number | undefined;
+  failAtChange: number | undefined;
   private readonly api: readonly Route[];
   private readonly files: readonly Route[];
   private server!: http.Server;
 
   private constructor(
     readonly organization: Organization,
-    readonly states: States,
+    readonly states: StateVersions,
     readonly runs: Runs,
     readonly token: string,
-    private readonly authority: Authority | undefined,
+    private readonly ca: TemporaryCa | undefined,
   ) {
     this.api = [...organization.routes(), ...states.routes(), ...runs.routes()];
     this.files = [...states.fileRoutes(), ...runs.fileRoutes()];
@@ -57,16 +57,16 @@ export class HcpDouble {
     pageSize = 100,
     agent = false,
   }: HcpDoubleOptions = {}): Promise<HcpDouble> {
-    const authority = tls ? makeAuthority(["localhost"]) : undefined;
+    const authority = tls ? createTemporaryCa(["localhost"]) : undefined;
     const of = new Organization(organization, agent, pageSize);
     const address = (): string => double.address;
-    const states = new States(of, address);
+    const states = new StateVersions(of, address);
     const double: HcpDouble = new HcpDouble(of, states, new Runs(of, states, address), token, authority);
     const listener: http.RequestListener = (request, response) => {
       const chunks: Buffer[] = [];
       request.on("data", (chunk: Buffer) => chunks.push(chunk));
       request.on("end", () => {
-        const { status, body, location } = double.answer(
+        const { status, body, location } = double.handle(
           request.method!,
           new URL(request.url!, double.address),
           Buffer.concat(chunks),
@@ -96,36 +96,37 @@ export class HcpDouble {
 
   /** Host and port of the double, for an environment's `backend.hostname`. */
   get hostname(): string {
-    return `${this.authority ? "localhost" : "127.0.0.1"}:${(this.server.address() as AddressInfo).port}`;
+    return `${this.ca ? "localhost" : "127.0.0.1"}:${(this.server.address() as AddressInfo).port}`;
   }
 
   get address(): string {
-    return `${this.authority ? "https" : "http"}://${this.hostname}`;
+    return `${this.ca ? "https" : "http"}://${this.hostname}`;
   }
 
   /** Path of the CA certificate (PEM) that clients must trust, for SSL_CERT_FILE. */
-  get authorityFile(): string | undefined {
-    return this.authority?.file;
+  get caFile(): string | undefined {
+    return this.ca?.file;
   }
 
   async close(): Promise<void> {
     this.server.closeAllConnections();
     await new Promise((done) => this.server.close(done));
     this.runs.close();
-    if (this.authority) rmSync(this.authority.folder, { recursive: true, force: true });
+    if (this.ca) rmSync(this.ca.folder, { recursive: true, force: true });
   }
 
-  private answer(method: string, url: URL, bytes: Buffer, authorization: string | undefined): Reply {
-    if (url.pathname === "/.well-known/terraform.json") return { status: 200, body: DISCOVERY };
-    if (!url.pathname.startsWith(API)) return routed(this.files, method, url.pathname, url, bytes, undefined);
-    if (url.pathname === `${API}/ping`) return { status: 204 };
-    if (authorization !== `Bearer ${this.token}`) return refused(401, "unauthorized");
-    const path = url.pathname.slice(API.length);
+  private handle(method: string, url: URL, bytes: Buffer, authorization: string | undefined): Reply {
+    if (url.pathname === "/.well-known/terraform.json") return { status: 200, body: DISCOVERY_DOCUMENT };
+    if (!url.pathname.startsWith(API_PREFIX))
+      return dispatchRequest(this.files, method, url.pathname, url, bytes, undefined);
+    if (url.pathname === `${API_PREFIX}/ping`) return { status: 204 };
+    if (authorization !== `Bearer ${this.token}`) return errorReply(401, "unauthorized");
+    const path = url.pathname.slice(API_PREFIX.length);
     if (method !== "GET") {
       this.changes.push(`${method} ${path}`);
-      if (this.changes.length === this.failsAt) return refused(500, "internal error");
+      if (this.changes.length === this.failAtChange) return errorReply(500, "internal error");
     }
-    return routed(
+    return dispatchRequest(
       this.api,
       method,
       path,
@@ -136,7 +137,14 @@ export class HcpDouble {
   }
 }
 
-function routed(routes: readonly Route[], method: string, path: string, url: URL, bytes: Buffer, data: unknown): Reply {
+function dispatchRequest(
+  routes: readonly Route[],
+  method: string,
+  path: string,
+  url: URL,
+  bytes: Buffer,
+  data: unknown,
+): Reply {
   for (const [of, pattern, answer] of routes) {
     const match = of === method ? pattern.exec(path) : null;
     if (match) return answer({ url, data, bytes }, ...match.slice(1));

@@ -4,7 +4,16 @@
  */
 import { createHash, randomUUID } from "node:crypto";
 import type { Organization, Workspace } from "./organization";
-import { found, made, NOT_FOUND, page, refused, type Reply, type Request, type Route } from "./protocol";
+import {
+  okReply,
+  createdReply,
+  NOT_FOUND,
+  paginatedReply,
+  errorReply,
+  type Reply,
+  type Request,
+  type Route,
+} from "./protocol";
 
 interface StateVersion {
   readonly id: string;
@@ -24,7 +33,7 @@ interface StateFile {
   >;
 }
 
-export class States {
+export class StateVersions {
   private readonly versions: StateVersion[] = [];
 
   /** @param address returns the server's base URL, for upload and download links */
@@ -39,7 +48,7 @@ export class States {
   }
 
   /** Stores a state file as the workspace's current version, as a run does. */
-  keep({ id }: Workspace, content: Buffer): void {
+  saveState({ id }: Workspace, content: Buffer): void {
     const { serial, lineage } = JSON.parse(content.toString()) as { readonly serial: number; readonly lineage: string };
     this.versions.push({
       id: this.organization.newId("sv"),
@@ -56,12 +65,12 @@ export class States {
     const lock =
       (wanted: boolean, problem: string) =>
       (_request: Request, id: string): Reply => {
-        const workspace = this.organization.withId(id);
+        const workspace = this.organization.findWorkspaceById(id);
         if (!workspace) return NOT_FOUND;
-        if (workspace.attributes.locked === wanted) return refused(409, "conflict", problem);
-        if (workspace.lockedByOther) return refused(409, "conflict", problem);
+        if (workspace.attributes.locked === wanted) return errorReply(409, "conflict", problem);
+        if (workspace.lockedByOther) return errorReply(409, "conflict", problem);
         workspace.attributes.locked = wanted;
-        return found(this.organization.document(workspace));
+        return okReply(this.organization.workspaceDocument(workspace));
       };
     const ofCurrent =
       (answer: (version: StateVersion, request: Request) => Reply) =>
@@ -77,20 +86,24 @@ export class States {
         "POST",
         /^\/workspaces\/([^/]+)\/state-versions$/,
         ({ data }, id) => {
-          const workspace = this.organization.withId(id);
+          const workspace = this.organization.findWorkspaceById(id);
           return workspace
-            ? this.create(workspace, (data as { readonly attributes: CreateAttributes }).attributes)
+            ? this.create(workspace, (data as { readonly attributes: CreateStateVersionAttributes }).attributes)
             : NOT_FOUND;
         },
       ],
-      ["GET", /^\/workspaces\/([^/]+)\/current-state-version$/, ofCurrent((version) => found(this.document(version)))],
+      [
+        "GET",
+        /^\/workspaces\/([^/]+)\/current-state-version$/,
+        ofCurrent((version) => okReply(this.versionDocument(version))),
+      ],
       [
         "GET",
         /^\/workspaces\/([^/]+)\/current-state-version-outputs$/,
         ofCurrent((version, request) =>
-          page(
+          paginatedReply(
             request,
-            outputsOf(version).map(({ sensitive, ...output }) =>
+            parseStateOutputs(version).map(({ sensitive, ...output }) =>
               outputDocument({ ...output, sensitive, value: sensitive ? null : output.value }),
             ),
             100,
@@ -101,8 +114,8 @@ export class States {
         "GET",
         /^\/state-version-outputs\/(.+)$/,
         (_request, id) => {
-          const output = this.versions.flatMap(outputsOf).find((one) => one.id === decodeURIComponent(id));
-          return output ? found(outputDocument(output)) : NOT_FOUND;
+          const output = this.versions.flatMap(parseStateOutputs).find((one) => one.id === decodeURIComponent(id));
+          return output ? okReply(outputDocument(output)) : NOT_FOUND;
         },
       ],
       [
@@ -110,7 +123,7 @@ export class States {
         /^\/state-versions\/([^/]+)$/,
         (_request, id) => {
           const version = withId(id);
-          return version ? found(this.document(version)) : NOT_FOUND;
+          return version ? okReply(this.versionDocument(version)) : NOT_FOUND;
         },
       ],
     ];
@@ -127,7 +140,7 @@ export class States {
         ({ bytes }, key) => {
           const version = this.versions.find((one) => one.key === key);
           if (!version || createHash("md5").update(bytes).digest("hex") !== version.md5)
-            return refused(422, "the file is not the one that was announced");
+            return errorReply(422, "the file is not the one that was announced");
           version.content = bytes;
           return { status: 200 };
         },
@@ -158,15 +171,15 @@ export class States {
 
   private create(
     { id, attributes, lockedByOther }: Workspace,
-    { serial, lineage = "", md5, force = false, state }: CreateAttributes,
+    { serial, lineage = "", md5, force = false, state }: CreateStateVersionAttributes,
   ): Reply {
     if (attributes.locked !== true || lockedByOther)
-      return refused(409, "conflict", "Workspace must be locked by the user that creates a state version");
+      return errorReply(409, "conflict", "Workspace must be locked by the user that creates a state version");
     const current = this.latest(id);
     if (current && !force && current.lineage !== lineage)
-      return refused(409, "conflict", "the state's lineage is not that of the current one");
+      return errorReply(409, "conflict", "the state's lineage is not that of the current one");
     if (current && !force && current.serial >= serial)
-      return refused(409, "conflict", `the current state has serial ${current.serial} already`);
+      return errorReply(409, "conflict", `the current state has serial ${current.serial} already`);
     const version: StateVersion = {
       id: this.organization.newId("sv"),
       workspace: id,
@@ -177,10 +190,10 @@ export class States {
       content: state === undefined ? undefined : Buffer.from(state, "base64"),
     };
     this.versions.push(version);
-    return made(this.document(version));
+    return createdReply(this.versionDocument(version));
   }
 
-  private document({ id, serial, key, content }: StateVersion): object {
+  private versionDocument({ id, serial, key, content }: StateVersion): object {
     const file = `${this.address()}/files/${key}`;
     return {
       id,
@@ -197,7 +210,7 @@ export class States {
   }
 }
 
-interface CreateAttributes {
+interface CreateStateVersionAttributes {
   readonly serial: number;
   readonly lineage?: string;
   readonly md5: string;
@@ -214,7 +227,7 @@ interface Output {
   readonly sensitive: boolean;
 }
 
-function outputsOf({ id, content }: StateVersion): Output[] {
+function parseStateOutputs({ id, content }: StateVersion): Output[] {
   const { outputs = {} } = JSON.parse(content?.toString() ?? "{}") as StateFile;
   return Object.entries(outputs).map(([name, { value, type, sensitive = false }]) => ({
     id: `${id}-${name}`,

@@ -6,9 +6,9 @@ import { STORE_SWITCHES } from "../../../contracts/app-store";
 import { APP_SERVICES, DEFAULT_PORTS } from "../../../contracts/services";
 import { catalogBuildArguments, catalogEnv, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { entriesFor } from "../../../contracts/env";
-import { contractBreaches } from "../frontend/environment";
+import { findContractViolations } from "../frontend/environment";
 
-type Values = Readonly<Record<string, string>>;
+type EnvValues = Readonly<Record<string, string>>;
 
 const APP_PREFIX = "LEGACY_ENV_";
 const CONVEX_PREFIX = "LEGACY_CONVEX_ENV_";
@@ -16,24 +16,24 @@ const CONVEX_PREFIX = "LEGACY_CONVEX_ENV_";
 /** Contents of the env files of the legacy host's processes. */
 export interface LegacyEnvironment {
   /** Variables of backend/.env, shared by the API, the worker and the RL service. */
-  readonly backend: Values;
+  readonly backend: EnvValues;
   /** Variables of frontend/.env.local. */
-  readonly frontend: Values;
+  readonly frontend: EnvValues;
   /** Variables of convex/.env. */
-  readonly convex: Values;
+  readonly convex: EnvValues;
 }
 
 /** For each process, the container variable that overrides its port, and its default port. */
-const PORTS = {
+const PORT_SETTINGS = {
   frontend: ["LEGACY_PORT_FRONTEND", DEFAULT_PORTS.frontend],
   api: ["LEGACY_PORT_API", DEFAULT_PORTS.api],
   rlService: ["LEGACY_PORT_RL_SERVICE", DEFAULT_PORTS.rlService],
   convex: ["LEGACY_PORT_CONVEX", DEFAULT_PORTS.convex],
 } as const;
 
-const local = (port: number): string => `http://127.0.0.1:${port}`;
+const localhostUrl = (port: number): string => `http://127.0.0.1:${port}`;
 
-const BACKEND_DEFAULTS: Values = {
+const BACKEND_DEFAULTS: EnvValues = {
   NODE_ENV: "production",
   DISABLE_TEST_DATA_IN_DB: "true",
   TIMESCALE_URL: "postgres://legacy@127.0.0.1:5433/legacy",
@@ -56,54 +56,54 @@ export function legacyEnvironment(
   container: Readonly<Record<string, string | undefined>>,
   secret: string,
 ): LegacyEnvironment {
-  const app = withPrefix(container, APP_PREFIX);
-  const port = ([variable, otherwise]: (typeof PORTS)[keyof typeof PORTS]): number => {
-    const number = Number(container[variable] ?? otherwise);
+  const app = extractPrefixedVariables(container, APP_PREFIX);
+  const port = ([variable, defaultPort]: (typeof PORT_SETTINGS)[keyof typeof PORT_SETTINGS]): number => {
+    const number = Number(container[variable] ?? defaultPort);
     if (!Number.isInteger(number) || number < 1 || number > 65_534)
       throw new Error(`${variable} is ${JSON.stringify(container[variable])}: it must be a port, 1 to 65534`);
     return number;
   };
   const ports = {
-    frontend: port(PORTS.frontend),
-    api: port(PORTS.api),
-    rlService: port(PORTS.rlService),
-    convex: port(PORTS.convex),
+    frontend: port(PORT_SETTINGS.frontend),
+    api: port(PORT_SETTINGS.api),
+    rlService: port(PORT_SETTINGS.rlService),
+    convex: port(PORT_SETTINGS.convex),
   };
-  const moved = (key: string, [variable]: readonly [string, number], value: number): Values =>
+  const portOverride = (key: string, [variable]: readonly [string, number], value: number): EnvValues =>
     container[variable] === undefined ? {} : { [key]: String(value) };
   const frontendKeys = new Set(entriesFor("frontend").map((e) => e.key));
   const backendKeys = new Set(
     APP_SERVICES.filter((s) => s !== "frontend").flatMap((s) => entriesFor(s).map((e) => e.key)),
   );
-  const pick = (belongs: (key: string) => boolean): Values =>
+  const pick = (belongs: (key: string) => boolean): EnvValues =>
     Object.fromEntries(Object.entries(app).filter(([key]) => belongs(key)));
   const environment = {
     // A key that is in no contract configures a double, and the doubles read backend/.env.
     backend: {
       ...BACKEND_DEFAULTS,
-      CONVEX_URL: local(ports.convex),
-      RL_SERVICE_URL: local(ports.rlService),
-      ...moved("PORT", PORTS.api, ports.api),
-      ...moved("RL_SERVICE_PORT", PORTS.rlService, ports.rlService),
+      CONVEX_URL: localhostUrl(ports.convex),
+      RL_SERVICE_URL: localhostUrl(ports.rlService),
+      ...portOverride("PORT", PORT_SETTINGS.api, ports.api),
+      ...portOverride("RL_SERVICE_PORT", PORT_SETTINGS.rlService, ports.rlService),
       ...pick((key) => backendKeys.has(key) || !frontendKeys.has(key)),
     },
     frontend: {
-      API_BASE_URL: local(ports.api),
+      API_BASE_URL: localhostUrl(ports.api),
       ...catalogBuildArguments(DEFAULT_CATALOG),
-      ...moved("PORT", PORTS.frontend, ports.frontend),
+      ...portOverride("PORT", PORT_SETTINGS.frontend, ports.frontend),
       ...pick((key) => frontendKeys.has(key)),
     },
     convex: {
       INSTANCE_NAME: "legacy",
       INSTANCE_SECRET: secret,
-      CONVEX_CLOUD_ORIGIN: local(ports.convex),
-      ...moved("DOUBLE_API_PORT", PORTS.convex, ports.convex),
-      ...moved("DOUBLE_SITE_PORT", PORTS.convex, ports.convex + 1),
-      ...withPrefix(container, CONVEX_PREFIX),
+      CONVEX_CLOUD_ORIGIN: localhostUrl(ports.convex),
+      ...portOverride("DOUBLE_API_PORT", PORT_SETTINGS.convex, ports.convex),
+      ...portOverride("DOUBLE_SITE_PORT", PORT_SETTINGS.convex, ports.convex + 1),
+      ...extractPrefixedVariables(container, CONVEX_PREFIX),
     },
   };
   const errors = APP_SERVICES.flatMap((service) =>
-    contractBreaches(service, service === "frontend" ? environment.frontend : environment.backend).map(
+    findContractViolations(service, service === "frontend" ? environment.frontend : environment.backend).map(
       (e) => `${service}: ${e}`,
     ),
   );
@@ -115,13 +115,13 @@ export function legacyEnvironment(
 }
 
 /** Formats variables as an env file that bash can source, one per line. */
-export function envFile(values: Values): string {
+export function formatEnvFile(values: EnvValues): string {
   return Object.entries(values)
     .map(([key, value]) => `${key}='${value.replaceAll("'", `'\\''`)}'\n`)
     .join("");
 }
 
-function withPrefix(container: Readonly<Record<string, string | undefined>>, prefix: string): Values {
+function extractPrefixedVariables(container: Readonly<Record<string, string | undefined>>, prefix: string): EnvValues {
   return Object.fromEntries(
     Object.entries(container).flatMap(([key, value]) =>
       key.startsWith(prefix) && value !== undefined ? [[key.slice(prefix.length), value]] : [],

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { envFile, legacyEnvironment } from "./environment";
+import { formatEnvFile, legacyEnvironment } from "./environment";
 
 const checkout = process.argv[2];
 if (!checkout) {
@@ -17,7 +17,7 @@ try {
     ["convex/.env", convex],
   ] as const) {
     const file = join(checkout, path);
-    if (!existsSync(file)) writeFileSync(file, envFile(values), { mode: 0o600 });
+    if (!existsSync(file)) writeFileSync(file, formatEnvFile(values), { mode: 0o600 });
   }
 } catch (error) {
   console.error(`legacy host double: ${error instanceof Error ? error.message : String(error)}`);

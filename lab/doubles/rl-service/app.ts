@@ -1,10 +1,10 @@
 /** Request handler of the RL service double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
-import { CALLS, type Sleep } from "./calls";
-import { Refusal } from "./model";
-import { REQUESTS, RL_PATHS, type RlPath, type RlRequest } from "./requests";
+import { POST_HANDLERS, type Sleep } from "./handlers";
+import { HttpError } from "./model";
+import { REQUEST_VALIDATORS, RL_PATHS, type RlPath, type RlRequest } from "./requests";
 import type { RlServiceSettings } from "./settings";
 
-const DOUBLE = { "x-gvfx-double": "rl-service" };
+const DOUBLE_HEADERS = { "x-gvfx-double": "rl-service" };
 
 export interface RlService {
   readonly settings: RlServiceSettings;
@@ -12,54 +12,54 @@ export interface RlService {
   readonly uptimeMs: () => number;
   readonly sleep: Sleep;
   /** Number of responses by `<path> <status>`, for /metrics. */
-  readonly answered: Map<string, number>;
+  readonly responseCounts: Map<string, number>;
 }
 
-export async function answer(request: Request, service: RlService): Promise<Response> {
+export async function handleRequest(request: Request, service: RlService): Promise<Response> {
   const path = new URL(request.url).pathname;
-  const response = await route(request, path, service);
+  const response = await routeRequest(request, path, service);
   const key = `${(RL_PATHS as readonly string[]).includes(path) ? path : "other"} ${response.status}`;
-  service.answered.set(key, (service.answered.get(key) ?? 0) + 1);
+  service.responseCounts.set(key, (service.responseCounts.get(key) ?? 0) + 1);
   return response;
 }
 
-async function route(request: Request, path: string, service: RlService): Promise<Response> {
+async function routeRequest(request: Request, path: string, service: RlService): Promise<Response> {
   if (request.method === "GET") {
-    if (path === "/") return json({ status: "ready" });
-    if (path === "/health") return health(service);
+    if (path === "/") return jsonResponse({ status: "ready" });
+    if (path === "/health") return healthResponse(service);
     if (path === "/metrics")
-      return new Response(metrics(service), {
-        headers: { ...DOUBLE, "content-type": "text/plain; version=0.0.4; charset=utf-8" },
+      return new Response(renderMetrics(service), {
+        headers: { ...DOUBLE_HEADERS, "content-type": "text/plain; version=0.0.4; charset=utf-8" },
       });
   }
-  if (!(path in REQUESTS)) return json({ detail: "Not Found" }, 404);
-  if (request.method !== "POST") return json({ detail: "Method Not Allowed" }, 405);
-  return call(path as RlPath, request, service);
+  if (!(path in REQUEST_VALIDATORS)) return jsonResponse({ detail: "Not Found" }, 404);
+  if (request.method !== "POST") return jsonResponse({ detail: "Method Not Allowed" }, 405);
+  return handlePost(path as RlPath, request, service);
 }
 
-async function call<P extends RlPath>(path: P, request: Request, service: RlService): Promise<Response> {
+async function handlePost<P extends RlPath>(path: P, request: Request, service: RlService): Promise<Response> {
   let body: unknown;
   try {
     body = await request.json();
   } catch {
-    return json({ detail: [{ type: "json_invalid", loc: ["body", 0], msg: "JSON decode error" }] }, 422);
+    return jsonResponse({ detail: [{ type: "json_invalid", loc: ["body", 0], msg: "JSON decode error" }] }, 422);
   }
-  const errors = REQUESTS[path](body, ["body"]);
-  if (errors.length > 0) return json({ detail: errors }, 422);
+  const errors = REQUEST_VALIDATORS[path](body, ["body"]);
+  if (errors.length > 0) return jsonResponse({ detail: errors }, 422);
   try {
-    return json(await CALLS[path](body as RlRequest[P], service.settings, service.sleep));
+    return jsonResponse(await POST_HANDLERS[path](body as RlRequest[P], service.settings, service.sleep));
   } catch (error) {
-    if (error instanceof Refusal) return json({ detail: error.detail }, error.status);
+    if (error instanceof HttpError) return jsonResponse({ detail: error.detail }, error.status);
     throw error;
   }
 }
 
-function health({ settings, uptimeMs }: RlService): Response {
+function healthResponse({ settings, uptimeMs }: RlService): Response {
   const loaded = uptimeMs() >= settings.loadMs;
   const ml_dependencies = { stable_baselines3: loaded, nautilus_trader: loaded };
   if (settings.healthRequireMl && !loaded)
-    return json({ detail: { error: "ml_dependencies_missing", ml_dependencies } }, 503);
-  return json({
+    return jsonResponse({ detail: { error: "ml_dependencies_missing", ml_dependencies } }, 503);
+  return jsonResponse({
     status: "ok",
     environment: settings.environment,
     ml_dependencies,
@@ -70,7 +70,7 @@ function health({ settings, uptimeMs }: RlService): Response {
   });
 }
 
-function metrics({ answered }: RlService): string {
+function renderMetrics({ responseCounts: answered }: RlService): string {
   const lines = [...answered].map(([key, count]) => {
     const [path, status] = key.split(" ");
     return `rl_service_double_answers_total{path="${path}",status="${status}"} ${count}`;
@@ -83,6 +83,6 @@ function metrics({ answered }: RlService): string {
   ].join("\n");
 }
 
-function json(body: unknown, status = 200): Response {
-  return Response.json(body, { status, headers: DOUBLE });
+function jsonResponse(body: unknown, status = 200): Response {
+  return Response.json(body, { status, headers: DOUBLE_HEADERS });
 }

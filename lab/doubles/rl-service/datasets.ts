@@ -1,15 +1,15 @@
 /** Counts sliding windows over feature rows, like the app's backend/rl-service/src/data/dataset_builder.py. */
-import { Refusal } from "./model";
+import { HttpError } from "./model";
 
-const SECONDS = { m: 60, h: 3600, d: 86_400 } as const;
+const INTERVAL_UNIT_SECONDS = { m: 60, h: 3600, d: 86_400 } as const;
 
 /**
  * Returns the number of sliding windows that fit into `features` rows.
  * @throws HttpError 500, like the app, if the size or stride is not positive
  */
 export function windowCount(features: number, windowSize = 30, stride = 1): number {
-  if (windowSize <= 0) throw new Refusal(500, "window_size must be positive");
-  if (stride <= 0) throw new Refusal(500, "stride must be positive");
+  if (windowSize <= 0) throw new HttpError(500, "window_size must be positive");
+  if (stride <= 0) throw new HttpError(500, "stride must be positive");
   return features < windowSize ? 0 : Math.floor((features - windowSize) / stride) + 1;
 }
 
@@ -17,9 +17,9 @@ export function windowCount(features: number, windowSize = 30, stride = 1): numb
  * Returns the number of rows to assume if the caller sends none: one per interval of the period.
  * @throws HttpError if the app does not support the interval
  */
-export function syntheticRows(interval: string, startAt: string, endAt: string): number {
+export function syntheticRowCount(interval: string, startAt: string, endAt: string): number {
   const [, amount, unit] = /^(\d+)([mhd])$/.exec(interval) ?? [];
-  if (!amount || !unit) throw new Refusal(400, "Unsupported interval");
-  const seconds = Number(amount) * SECONDS[unit as keyof typeof SECONDS];
+  if (!amount || !unit) throw new HttpError(400, "Unsupported interval");
+  const seconds = Number(amount) * INTERVAL_UNIT_SECONDS[unit as keyof typeof INTERVAL_UNIT_SECONDS];
   return Math.max(0, Math.floor((Date.parse(endAt) - Date.parse(startAt)) / 1000 / seconds));
 }

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 
 /** Thrown by a handler to respond with an error status and FastAPI's `detail` body. */
-export class Refusal extends Error {
+export class HttpError extends Error {
   constructor(
     readonly status: 400 | 500,
     readonly detail: string,
@@ -37,7 +37,7 @@ export function trainedArtifact(
  * Verifies a model artifact.
  * @throws Error if its checksum does not match or this double did not create it
  */
-export function readArtifact(data: Buffer, expectedChecksum: string | null | undefined): void {
+export function verifyArtifact(data: Buffer, expectedChecksum: string | null | undefined): void {
   if (expectedChecksum && sha256(data) !== expectedChecksum) throw new Error("Artifact checksum mismatch");
   const made: unknown = (() => {
     try {
@@ -50,7 +50,7 @@ export function readArtifact(data: Buffer, expectedChecksum: string | null | und
     throw new Error("not an artifact of this double: it cannot run real models");
 }
 
-export interface Scored {
+export interface ScoredSignal {
   readonly score: number;
   readonly confidence?: number | null;
 }
@@ -58,7 +58,7 @@ export interface Scored {
 /** Computes two of the app's features, under the app's names. */
 export function extractFeatures(
   closes: readonly number[],
-  auxiliary: readonly Scored[],
+  auxiliary: readonly ScoredSignal[],
 ): { price_change: number; aux_score: number } {
   const first = closes.at(0) ?? 0;
   const last = closes.at(-1) ?? 0;

@@ -1,96 +1,132 @@
 /** Schemas of the RL service's request bodies, matching the app's backend/rl-service/src/schemas.py. */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { fields, flag, list, number, oneOf, optional, record, text, time, whole, type Check } from "./fields";
+import {
+  objectWith,
+  booleanField,
+  listOf,
+  numberField,
+  oneOf,
+  optional,
+  dictionaryField,
+  stringField,
+  datetimeField,
+  integerField,
+  type Validator,
+} from "./validators";
 
 // The app hard-codes the pairs of its default catalog here, regardless of the pairs that the environment trades.
-const pair = oneOf(allPairs(DEFAULT_CATALOG));
+const pairField = oneOf(allPairs(DEFAULT_CATALOG));
 
-const candle = fields({ timestamp: time, open: number, high: number, low: number, close: number, volume: number });
-const auxiliary = fields({ source: text, timestamp: time, score: number, confidence: optional(number) });
+const candleSchema = objectWith({
+  timestamp: datetimeField,
+  open: numberField,
+  high: numberField,
+  low: numberField,
+  close: numberField,
+  volume: numberField,
+});
+const auxiliarySignalSchema = objectWith({
+  source: stringField,
+  timestamp: datetimeField,
+  score: numberField,
+  confidence: optional(numberField),
+});
 
 /** Makes a validator accept a missing value but not null, for a field that has a default in the app. */
-function defaulted(check: Check): Check {
+function omittable(check: Validator): Validator {
   return (value, loc) => (value === undefined ? [] : check(value, loc));
 }
 
-const window = { window_size: defaulted(whole), stride: defaulted(whole) };
-const artifact = {
-  artifact_uri: optional(text),
-  artifact_checksum: optional(text),
-  artifact_download_url: optional(text),
-  artifact_base64: optional(text),
+const windowFields = { window_size: omittable(integerField), stride: omittable(integerField) };
+const artifactFields = {
+  artifact_uri: optional(stringField),
+  artifact_checksum: optional(stringField),
+  artifact_download_url: optional(stringField),
+  artifact_base64: optional(stringField),
 };
-const features = optional(list(record));
+const featureRowsField = optional(listOf(dictionaryField));
 
-export const REQUESTS = {
-  "/inference": fields({
-    pair,
-    market: fields({ pair, candles: list(candle), last_price: optional(number), spread: optional(number) }),
-    ideas: defaulted(list(auxiliary)),
-    signals: defaulted(list(auxiliary)),
-    news: defaulted(list(auxiliary)),
-    ocr: defaulted(list(auxiliary)),
-    recent_trades: defaulted(
-      list(fields({ executed_at: time, side: oneOf(["long", "short", "close"]), quantity: number, price: number })),
+export const REQUEST_VALIDATORS = {
+  "/inference": objectWith({
+    pair: pairField,
+    market: objectWith({
+      pair: pairField,
+      candles: listOf(candleSchema),
+      last_price: optional(numberField),
+      spread: optional(numberField),
+    }),
+    ideas: omittable(listOf(auxiliarySignalSchema)),
+    signals: omittable(listOf(auxiliarySignalSchema)),
+    news: omittable(listOf(auxiliarySignalSchema)),
+    ocr: omittable(listOf(auxiliarySignalSchema)),
+    recent_trades: omittable(
+      listOf(
+        objectWith({
+          executed_at: datetimeField,
+          side: oneOf(["long", "short", "close"]),
+          quantity: numberField,
+          price: numberField,
+        }),
+      ),
     ),
     risk_limits: optional(
-      fields({
-        max_position_size: number,
-        leverage_cap: number,
-        max_daily_loss: number,
-        max_drawdown: number,
-        max_open_positions: whole,
+      objectWith({
+        max_position_size: numberField,
+        leverage_cap: numberField,
+        max_daily_loss: numberField,
+        max_drawdown: numberField,
+        max_open_positions: integerField,
       }),
     ),
-    learning_enabled: defaulted(flag),
-    policy_version: optional(text),
-    ...artifact,
+    learning_enabled: omittable(booleanField),
+    policy_version: optional(stringField),
+    ...artifactFields,
   }),
-  "/evaluations": fields({
-    pair,
-    period_start: time,
-    period_end: time,
-    interval: defaulted(text),
-    dataset_hash: optional(text),
-    dataset_features: features,
-    decision_threshold: optional(number),
-    backtest_mode: defaulted(oneOf(["l1", "l2", "l3"])),
-    ...window,
-    ...artifact,
+  "/evaluations": objectWith({
+    pair: pairField,
+    period_start: datetimeField,
+    period_end: datetimeField,
+    interval: omittable(stringField),
+    dataset_hash: optional(stringField),
+    dataset_features: featureRowsField,
+    decision_threshold: optional(numberField),
+    backtest_mode: omittable(oneOf(["l1", "l2", "l3"])),
+    ...windowFields,
+    ...artifactFields,
   }),
-  "/datasets/preview": fields({
-    pair,
-    interval: defaulted(text),
-    start_at: time,
-    end_at: time,
-    feature_set_version_id: optional(text),
-    feature_schema_fingerprint: optional(text),
-    features,
-    ...window,
+  "/datasets/preview": objectWith({
+    pair: pairField,
+    interval: omittable(stringField),
+    start_at: datetimeField,
+    end_at: datetimeField,
+    feature_set_version_id: optional(stringField),
+    feature_schema_fingerprint: optional(stringField),
+    features: featureRowsField,
+    ...windowFields,
   }),
-  "/training/run": fields({
-    pair,
-    period_start: time,
-    period_end: time,
-    interval: defaulted(text),
-    dataset_features: features,
-    timesteps: defaulted(whole),
-    seed: optional(whole),
-    ...window,
+  "/training/run": objectWith({
+    pair: pairField,
+    period_start: datetimeField,
+    period_end: datetimeField,
+    interval: omittable(stringField),
+    dataset_features: featureRowsField,
+    timesteps: omittable(integerField),
+    seed: optional(integerField),
+    ...windowFields,
   }),
-  "/monitoring/drift": fields({
-    agent_id: text,
-    metric: text,
-    baseline_value: number,
-    current_value: number,
-    threshold: number,
+  "/monitoring/drift": objectWith({
+    agent_id: stringField,
+    metric: stringField,
+    baseline_value: numberField,
+    current_value: numberField,
+    threshold: numberField,
   }),
-} satisfies Readonly<Record<string, Check>>;
+} satisfies Readonly<Record<string, Validator>>;
 
-export type RlPath = keyof typeof REQUESTS;
-export const RL_PATHS = Object.keys(REQUESTS) as RlPath[];
+export type RlPath = keyof typeof REQUEST_VALIDATORS;
+export const RL_PATHS = Object.keys(REQUEST_VALIDATORS) as RlPath[];
 
-interface Windowed {
+interface WindowOptions {
   readonly window_size?: number;
   readonly stride?: number;
 }
@@ -101,7 +137,7 @@ interface Artifact {
   readonly artifact_base64?: string | null;
 }
 type Features = readonly Record<string, unknown>[];
-interface Scored {
+interface ScoredSignal {
   readonly score: number;
   readonly confidence?: number | null;
 }
@@ -111,15 +147,15 @@ export interface RlRequest {
   readonly "/inference": Artifact & {
     readonly pair: string;
     readonly market: { readonly candles: readonly { readonly close: number }[] };
-    readonly ideas?: readonly Scored[];
-    readonly signals?: readonly Scored[];
-    readonly news?: readonly Scored[];
-    readonly ocr?: readonly Scored[];
+    readonly ideas?: readonly ScoredSignal[];
+    readonly signals?: readonly ScoredSignal[];
+    readonly news?: readonly ScoredSignal[];
+    readonly ocr?: readonly ScoredSignal[];
     readonly risk_limits?: { readonly max_position_size: number; readonly max_open_positions: number } | null;
     readonly learning_enabled?: boolean;
     readonly policy_version?: string | null;
   };
-  readonly "/evaluations": Windowed &
+  readonly "/evaluations": WindowOptions &
     Artifact & {
       readonly pair: string;
       readonly period_start: string;
@@ -129,7 +165,7 @@ export interface RlRequest {
       readonly dataset_features?: Features | null;
       readonly decision_threshold?: number | null;
     };
-  readonly "/datasets/preview": Windowed & {
+  readonly "/datasets/preview": WindowOptions & {
     readonly pair: string;
     readonly interval?: string;
     readonly start_at: string;
@@ -138,7 +174,7 @@ export interface RlRequest {
     readonly feature_schema_fingerprint?: string | null;
     readonly features?: Features | null;
   };
-  readonly "/training/run": Windowed & {
+  readonly "/training/run": WindowOptions & {
     readonly pair: string;
     readonly dataset_features?: Features | null;
     readonly timesteps?: number;

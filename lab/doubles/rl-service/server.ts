@@ -1,10 +1,10 @@
 /** Entry point of the RL service double, on RL_SERVICE_HOST and RL_SERVICE_PORT. */
-import { answer, type RlService } from "./app";
-import { rlServiceSettings } from "./settings";
+import { handleRequest, type RlService } from "./app";
+import { readRlServiceSettings } from "./settings";
 
 const settings = (() => {
   try {
-    return rlServiceSettings(process.env);
+    return readRlServiceSettings(process.env);
   } catch (error) {
     console.error(`rl-service double: ${error instanceof Error ? error.message : String(error)}`);
     process.exit(1);
@@ -15,7 +15,7 @@ const service: RlService = {
   settings,
   uptimeMs: () => process.uptime() * 1000,
   sleep: (ms) => new Promise((done) => setTimeout(done, ms)),
-  answered: new Map(),
+  responseCounts: new Map(),
 };
 const server = Bun.serve({
   port: settings.port,
@@ -24,7 +24,7 @@ const server = Bun.serve({
   idleTimeout: 0,
   // A long training sends many features. uvicorn has no body size limit, while Bun's default is 128 MiB.
   maxRequestBodySize: 1024 * 1024 * 1024,
-  fetch: (request) => answer(request, service),
+  fetch: (request) => handleRequest(request, service),
 });
 console.log(
   `rl-service double: listening on ${server.hostname}:${server.port}, healthy ${settings.loadMs} ms after its start`,

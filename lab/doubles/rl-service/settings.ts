@@ -1,5 +1,5 @@
 /** The RL service's settings, read as the app reads them (backend/rl-service/src/config.py), plus the double's own. */
-import { contractBreaches } from "../frontend/environment";
+import { findContractViolations } from "../frontend/environment";
 
 export interface RlServiceSettings {
   readonly environment: string;
@@ -19,19 +19,18 @@ export interface RlServiceSettings {
   readonly trainingMsPer1000Timesteps: number;
 }
 
-const OWN = { DOUBLE_LOAD_MS: "1500", DOUBLE_TRAINING_MS_PER_1000_TIMESTEPS: "200" } as const;
+const DOUBLE_SETTING_DEFAULTS = { DOUBLE_LOAD_MS: "1500", DOUBLE_TRAINING_MS_PER_1000_TIMESTEPS: "200" } as const;
 
 /**
  * Reads the RL service's settings from the environment.
  * @throws Error that lists every contract violation
  */
-export function rlServiceSettings(env: Readonly<Record<string, string | undefined>>): RlServiceSettings {
-  const own = Object.fromEntries(Object.entries(OWN).map(([key, standard]) => [key, env[key] ?? standard])) as Record<
-    keyof typeof OWN,
-    string
-  >;
+export function readRlServiceSettings(env: Readonly<Record<string, string | undefined>>): RlServiceSettings {
+  const own = Object.fromEntries(
+    Object.entries(DOUBLE_SETTING_DEFAULTS).map(([key, fallback]) => [key, env[key] ?? fallback]),
+  ) as Record<keyof typeof DOUBLE_SETTING_DEFAULTS, string>;
   const errors = [
-    ...contractBreaches("rl-service", env),
+    ...findContractViolations("rl-service", env),
     ...Object.entries(own).flatMap(([key, value]) =>
       /^\d+$/.test(value) ? [] : [`${key} is "${value}"; use whole milliseconds, for example "1500"`],
     ),

@@ -25,11 +25,11 @@ import { validateSnapshot } from "../../data/snapshot/validate";
 import { request } from "../../systems/http";
 
 /** Performance targets: validation throughput on two cores, and peak memory of the platform's own process. */
-const LEAST_MB_PER_SECOND = 150;
-const MOST_MEMORY_MB = 300;
+const MIN_MB_PER_SECOND = 150;
+const MAX_MEMORY_MB = 300;
 const MB = 1e6;
 
-interface Measured {
+interface Measurement {
   readonly seconds: number;
   /** CPU time summed over all threads. */
   readonly cpuSeconds: number;
@@ -39,7 +39,7 @@ interface Measured {
 }
 
 /** Settings of the Convex test double, which listens on loopback and stores its data in the benchmark's folder. */
-const DOUBLE = {
+const CONVEX_DOUBLE = {
   instance: "bench",
   secret: "0123456789abcdef".repeat(4),
   port: 23_210,
@@ -47,13 +47,13 @@ const DOUBLE = {
 } as const;
 
 /** Returns the test double's address and admin key, in the form that the CLI's commands use. */
-function double(): ConvexAccess {
-  const key = computeAdminKey(DOUBLE.instance, parseInstanceSecret(DOUBLE.secret));
+function convexDoubleAccess(): ConvexAccess {
+  const key = computeAdminKey(CONVEX_DOUBLE.instance, parseInstanceSecret(CONVEX_DOUBLE.secret));
   return {
     side: "nomad",
-    address: `http://127.0.0.1:${DOUBLE.port}`,
+    address: `http://127.0.0.1:${CONVEX_DOUBLE.port}`,
     adminKey: () => Promise.resolve(key),
-    instanceName: () => Promise.resolve(DOUBLE.instance),
+    instanceName: () => Promise.resolve(CONVEX_DOUBLE.instance),
   };
 }
 
@@ -67,7 +67,7 @@ async function sha256(path: string): Promise<string> {
  * Operations that a child process can run and measure. Each returns the bytes that it read, or 0 if it does not count
  * them.
  */
-const WORK: Readonly<Record<string, (path: string) => Promise<number>>> = {
+const OPERATIONS: Readonly<Record<string, (path: string) => Promise<number>>> = {
   validate: async (path) => {
     const { tables, files, problems } = await validateSnapshot(path);
     if (problems.length > 0) throw new Error(`the data set is invalid: ${JSON.stringify(problems[0])}`);
@@ -75,7 +75,7 @@ const WORK: Readonly<Record<string, (path: string) => Promise<number>>> = {
   },
   import: async (path) => {
     await importSnapshot(
-      new ConvexInstance(double()),
+      new ConvexInstance(convexDoubleAccess()),
       { path, bytes: statSync(path).size, sha256: await sha256(path) },
       { recordFolder: join(dirname(path), "imports") },
     );
@@ -83,14 +83,14 @@ const WORK: Readonly<Record<string, (path: string) => Promise<number>>> = {
   },
   export: async (path) => {
     await exportSnapshot(
-      new ConvexInstance(double()),
-      convexCli(double(), { variables: process.env }),
-      exportedBeside(path),
+      new ConvexInstance(convexDoubleAccess()),
+      convexCli(convexDoubleAccess(), { variables: process.env }),
+      exportedSnapshotPath(path),
     );
     return 0;
   },
   compare: async (path) => {
-    const different = (await diffSnapshots(path, exportedBeside(path))).filter(
+    const different = (await diffSnapshots(path, exportedSnapshotPath(path))).filter(
       ({ table, added, removed, changed }) => table !== "_tables" && added + removed + changed > 0,
     );
     if (different.length > 0)
@@ -106,15 +106,15 @@ const WORK: Readonly<Record<string, (path: string) => Promise<number>>> = {
   },
 };
 
-function exportedBeside(path: string): string {
+function exportedSnapshotPath(path: string): string {
   return join(dirname(path), "exported.zip");
 }
 
-async function child(work: string, path: string): Promise<void> {
+async function runOperationAsChild(work: string, path: string): Promise<void> {
   const began = performance.now();
-  const bytes = await WORK[work](path);
+  const bytes = await OPERATIONS[work](path);
   const { user, system } = process.cpuUsage();
-  const measured: Measured = {
+  const measured: Measurement = {
     seconds: (performance.now() - began) / 1_000,
     cpuSeconds: (user + system) / 1e6,
     bytes,
@@ -124,18 +124,18 @@ async function child(work: string, path: string): Promise<void> {
 }
 
 /** Runs one operation in a child process, so that its peak memory is measured in isolation. */
-function measured(work: string, path: string): Measured {
+function operationMeasurement(work: string, path: string): Measurement {
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
     [...process.execArgv, process.argv[1], "--child", work, path],
     { encoding: "utf8" },
   );
   if (status !== 0) throw new Error(`${work} failed: ${stderr}`);
-  return JSON.parse(stdout) as Measured;
+  return JSON.parse(stdout) as Measurement;
 }
 
 /** Returns the seconds that a plain SHA-256 of the file takes: the lower bound for reading and hashing it. */
-function plainHash(path: string): number {
+function measureSha256Seconds(path: string): number {
   const script = `const h=require("crypto").createHash("sha256");const s=process.hrtime.bigint();require("fs").createReadStream(${JSON.stringify(path)},{highWaterMark:1<<20}).on("data",d=>h.update(d)).on("end",()=>console.log(Number(process.hrtime.bigint()-s)/1e9))`;
   return Number(spawnSync(process.execPath, ["-e", script], { encoding: "utf8" }).stdout);
 }
@@ -145,30 +145,32 @@ async function main(size: Size): Promise<void> {
   try {
     const path = join(folder, "snapshot.zip");
     await writeDataset(path, { seed: 1, bytes: size.bytes, progress: terminalProgress(process.stderr) });
-    const hash = plainHash(path);
+    const hash = measureSha256Seconds(path);
     // Keep the faster of two runs: the slower one reflects other load on the machine.
-    const [validated] = [measured("validate", path), measured("validate", path)].sort((a, b) => a.seconds - b.seconds);
-    const compared = measured("diff", path);
+    const [validated] = [operationMeasurement("validate", path), operationMeasurement("validate", path)].sort(
+      (a, b) => a.seconds - b.seconds,
+    );
+    const compared = operationMeasurement("diff", path);
     const speed = validated.bytes / MB / validated.seconds;
     const rows: readonly (readonly [string, string, boolean])[] = [
-      [`checking ${size}`, `${validated.seconds.toFixed(1)} s, ${speed.toFixed(0)} MB/s`, speed >= LEAST_MB_PER_SECOND],
+      [`checking ${size}`, `${validated.seconds.toFixed(1)} s, ${speed.toFixed(0)} MB/s`, speed >= MIN_MB_PER_SECOND],
       [
         "that is",
         `${(validated.seconds / hash).toFixed(1)} times a plain SHA-256 of the zip file, and ${validated.cpuSeconds.toFixed(1)} s of processor time`,
         true,
       ],
-      ["its peak memory", `${validated.peakMb.toFixed(0)} MB`, validated.peakMb < MOST_MEMORY_MB],
+      ["its peak memory", `${validated.peakMb.toFixed(0)} MB`, validated.peakMb < MAX_MEMORY_MB],
       ["comparing it with itself", `${compared.seconds.toFixed(1)} s`, true],
-      ["its peak memory", `${compared.peakMb.toFixed(0)} MB`, compared.peakMb < MOST_MEMORY_MB],
+      ["its peak memory", `${compared.peakMb.toFixed(0)} MB`, compared.peakMb < MAX_MEMORY_MB],
     ];
-    say(rows);
-    await throughConvex(path, folder);
+    printResults(rows);
+    await measureConvexRoundTrip(path, folder);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-function say(rows: readonly (readonly [what: string, figure: string, held: boolean])[]): void {
+function printResults(rows: readonly (readonly [what: string, figure: string, held: boolean])[]): void {
   for (const [what, figure, held] of rows) console.log(`${held ? "ok  " : "FAIL"} ${what}: ${figure}`);
   if (rows.some(([, , held]) => !held)) process.exitCode = 1;
 }
@@ -177,7 +179,7 @@ function say(rows: readonly (readonly [what: string, figure: string, held: boole
  * Measures an import into the Convex test double and an export from it, using the commands' own code. The memory of the
  * test double and of the Convex CLI is not counted.
  */
-async function throughConvex(path: string, folder: string): Promise<void> {
+async function measureConvexRoundTrip(path: string, folder: string): Promise<void> {
   if (
     (spawnSync("bun", ["--version"], { stdio: "ignore" }).error as NodeJS.ErrnoException | undefined)?.code === "ENOENT"
   ) {
@@ -187,24 +189,24 @@ async function throughConvex(path: string, folder: string): Promise<void> {
   const convex = spawn("bun", ["lab/doubles/convex/main.ts"], {
     env: {
       PATH: process.env.PATH,
-      INSTANCE_NAME: DOUBLE.instance,
-      INSTANCE_SECRET: DOUBLE.secret,
-      CONVEX_CLOUD_ORIGIN: double().address,
-      DOUBLE_API_PORT: String(DOUBLE.port),
-      DOUBLE_SITE_PORT: String(DOUBLE.port + 1),
+      INSTANCE_NAME: CONVEX_DOUBLE.instance,
+      INSTANCE_SECRET: CONVEX_DOUBLE.secret,
+      CONVEX_CLOUD_ORIGIN: convexDoubleAccess().address,
+      DOUBLE_API_PORT: String(CONVEX_DOUBLE.port),
+      DOUBLE_SITE_PORT: String(CONVEX_DOUBLE.port + 1),
       DOUBLE_DATA_FOLDER: join(folder, "convex"),
     },
     stdio: ["ignore", "ignore", "inherit"],
   });
   try {
-    await answers(convex);
-    const [imported, exported] = [measured("import", path), measured("export", path)];
-    measured("compare", path);
-    say([
+    await waitForConvex(convex);
+    const [imported, exported] = [operationMeasurement("import", path), operationMeasurement("export", path)];
+    operationMeasurement("compare", path);
+    printResults([
       ["importing it into the double of Convex", `${imported.seconds.toFixed(1)} s`, true],
-      ["our peak memory", `${imported.peakMb.toFixed(0)} MB`, imported.peakMb < MOST_MEMORY_MB],
+      ["our peak memory", `${imported.peakMb.toFixed(0)} MB`, imported.peakMb < MAX_MEMORY_MB],
       ["exporting it again, by the real CLI", `${exported.seconds.toFixed(1)} s`, true],
-      ["our peak memory", `${exported.peakMb.toFixed(0)} MB`, exported.peakMb < MOST_MEMORY_MB],
+      ["our peak memory", `${exported.peakMb.toFixed(0)} MB`, exported.peakMb < MAX_MEMORY_MB],
       ["round trip", "every document and file is unchanged", true],
     ]);
   } finally {
@@ -219,24 +221,24 @@ async function throughConvex(path: string, folder: string): Promise<void> {
  * Waits until the Convex test double responds.
  * @throws Error if it exits or does not respond in time
  */
-async function answers(convex: ChildProcess): Promise<void> {
-  const end = Date.now() + DOUBLE.startsWithinMs;
+async function waitForConvex(convex: ChildProcess): Promise<void> {
+  const end = Date.now() + CONVEX_DOUBLE.startsWithinMs;
   while (
-    !(await request(`${double().address}/version`).then(
+    !(await request(`${convexDoubleAccess().address}/version`).then(
       ({ status }) => status === 200,
       () => false,
     ))
   ) {
     if (Date.now() > end || convex.exitCode !== null)
       throw new Error(
-        `the double of Convex does not respond at ${double().address}; its output is above. Is the port free?`,
+        `the double of Convex does not respond at ${convexDoubleAccess().address}; its output is above. Is the port free?`,
       );
     await pause(200);
   }
 }
 
 const [first, work, path] = process.argv.slice(2);
-(first === "--child" ? child(work, path) : main(Size.parse(first ?? "1GiB"))).catch((error: unknown) => {
+(first === "--child" ? runOperationAsChild(work, path) : main(Size.parse(first ?? "1GiB"))).catch((error: unknown) => {
   console.error(error instanceof Error ? error.message : error);
   process.exitCode = 1;
 });

@@ -16,7 +16,7 @@ import lockFile from "../../../images.lock.json";
 const environment = parseEnvironment("production", production);
 const images = parseImageLock(lockFile);
 
-function synthesize(factor: number): number {
+function measureSynthesisMs(factor: number): number {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-growth-"));
   try {
     const start = performance.now();
@@ -41,6 +41,13 @@ function synthesize(factor: number): number {
   }
 }
 
-synthesize(1); // warm-up: the first run includes compilation
-const best = (factor: number) => Math.min(...Array.from({ length: 3 }, () => synthesize(factor)));
-console.log(JSON.stringify({ jobs: Object.keys(JOB_BUILDERS).length, x1: best(1), x10: best(10), x100: best(100) }));
+measureSynthesisMs(1); // warm-up: the first run includes compilation
+const fastestSynthesisMs = (factor: number) => Math.min(...Array.from({ length: 3 }, () => measureSynthesisMs(factor)));
+console.log(
+  JSON.stringify({
+    jobs: Object.keys(JOB_BUILDERS).length,
+    x1: fastestSynthesisMs(1),
+    x10: fastestSynthesisMs(10),
+    x100: fastestSynthesisMs(100),
+  }),
+);

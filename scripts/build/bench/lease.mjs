@@ -23,7 +23,7 @@ const GOAL = { cpuPercent: 1, rssMiB: 64 };
  * Time for a runtime to compile its code and for its heap to settle. After 30 s it uses a third less than at startup.
  */
 const WARM_UP_MS = 20_000;
-const READY_MS = 30_000;
+const READY_TIMEOUT_MS = 30_000;
 const BUNDLE = bundleFile(fileURLToPath(new URL("../../..", import.meta.url)), "worker-lease");
 const TOKEN = "5b1a4a3f-6c0f-4d6c-9b37-1f3f5e0d7a11";
 const KEYS = { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" };
@@ -38,9 +38,9 @@ const TIMING = {
   stopGraceMs: 20_000,
 };
 
-const isHere = (command) => spawnSync(command, ["--version"], { stdio: "ignore" }).error?.code !== "ENOENT";
+const isOnPath = (command) => spawnSync(command, ["--version"], { stdio: "ignore" }).error?.code !== "ENOENT";
 
-async function freePorts(count) {
+async function findFreePorts(count) {
   const servers = await Promise.all(
     Array.from(
       { length: count },
@@ -60,9 +60,9 @@ async function freePorts(count) {
  * @param {() => Promise<boolean>} holds
  * @param {string} what the awaited condition, for the error message
  */
-async function until(holds, what) {
-  for (const end = performance.now() + READY_MS; !(await holds().catch(() => false)); await sleep(200))
-    if (performance.now() > end) throw new Error(`not within ${READY_MS / 1000} s: ${what}`);
+async function waitUntil(holds, what) {
+  for (const end = performance.now() + READY_TIMEOUT_MS; !(await holds().catch(() => false)); await sleep(200))
+    if (performance.now() > end) throw new Error(`not within ${READY_TIMEOUT_MS / 1000} s: ${what}`);
 }
 
 /**
@@ -76,7 +76,7 @@ async function startConsul(folder) {
     const made = spawnSync("consul", args, { cwd: folder, encoding: "utf8" });
     if (made.status !== 0) throw new Error(`consul ${args.join(" ")}: ${made.stderr}`);
   }
-  const [http, https, server, serf, wan] = await freePorts(5);
+  const [http, https, server, serf, wan] = await findFreePorts(5);
   const file = (name) => join(folder, name);
   writeFileSync(
     file("consul.json"),
@@ -97,7 +97,7 @@ async function startConsul(folder) {
   const process = spawn("consul", ["agent", "-dev", "-config-file", file("consul.json")], { stdio: "ignore" });
   const put = (path, body) =>
     fetch(`http://127.0.0.1:${http}${path}`, { method: "PUT", headers: { "x-consul-token": TOKEN }, body });
-  await until(async () => (await put(`/v1/kv/${KEYS.owner}`, "nomad")).ok, "a Consul that takes writes");
+  await waitUntil(async () => (await put(`/v1/kv/${KEYS.owner}`, "nomad")).ok, "a Consul that takes writes");
   return {
     process,
     plain: `http://127.0.0.1:${http}`,
@@ -114,18 +114,21 @@ function cpuMs(pid) {
     0,
   );
 }
-const statusMiB = (pid, field) =>
+const readProcStatusMiB = (pid, field) =>
   Number(new RegExp(`^${field}:\\s+(\\d+) kB`, "m").exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
 
 /** A worker that does nothing. */
-const IDLE = ["sleep", "1000000"];
-const IDLE_ON_BUN = ["bun", "-e", "setInterval(() => {}, 1_000_000)"];
+const IDLE_WORKER_COMMAND = ["sleep", "1000000"];
+const IDLE_BUN_WORKER_COMMAND = ["bun", "-e", "setInterval(() => {}, 1_000_000)"];
 
 /**
  * Measures the CPU and peak memory use of the lease program, or of its worker if `ofWorker` is set.
  * @returns {Promise<{ cpuPercent: number, rssMiB: number, anonMiB: number }>}
  */
-async function measure(command, { folder, consul, settings, phase, ms, worker = IDLE, ofWorker = false }) {
+async function measureResourceUse(
+  command,
+  { folder, consul, settings, phase, ms, worker = IDLE_WORKER_COMMAND, ofWorker = false },
+) {
   const file = join(folder, "settings.json");
   writeFileSync(
     file,
@@ -153,7 +156,7 @@ async function measure(command, { folder, consul, settings, phase, ms, worker = 
   let pid = lease.pid;
   lease.stdout.on("data", (chunk) => (output += chunk));
   try {
-    await until(async () => {
+    await waitUntil(async () => {
       const port = /"port":(\d+)/.exec(output)?.[1];
       const state = await (await fetch(`http://127.0.0.1:${port}/state`)).json();
       if (ofWorker) pid = state.childPid;
@@ -165,8 +168,8 @@ async function measure(command, { folder, consul, settings, phase, ms, worker = 
     let anonMiB = 0;
     while (performance.now() - start < ms) {
       await sleep(1_000);
-      rssMiB = Math.max(rssMiB, statusMiB(pid, "VmRSS"));
-      anonMiB = Math.max(anonMiB, statusMiB(pid, "RssAnon"));
+      rssMiB = Math.max(rssMiB, readProcStatusMiB(pid, "VmRSS"));
+      anonMiB = Math.max(anonMiB, readProcStatusMiB(pid, "RssAnon"));
     }
     return { cpuPercent: ((cpuMs(pid) - before) / (performance.now() - start)) * 100, rssMiB, anonMiB };
   } catch (error) {
@@ -180,12 +183,12 @@ async function measure(command, { folder, consul, settings, phase, ms, worker = 
 async function main() {
   const seconds = Number(process.argv[2] ?? 30);
   if (!(seconds >= 1)) throw new Error(`the time a case is ${process.argv[2]}: give seconds, at least 1`);
-  if (!isHere("consul")) throw new Error("no consul on PATH: the lease's requests need one; put it there");
+  if (!isOnPath("consul")) throw new Error("no consul on PATH: the lease's requests need one; put it there");
   const runtimes = [
     ["node", ["node"]],
     ["bun", ["bun"]],
     ["bun --smol", ["bun", "--smol"]],
-  ].filter(([, [program]]) => isHere(program));
+  ].filter(([, [program]]) => isOnPath(program));
   const folder = mkdtempSync(join(tmpdir(), "gvfx-lease-cost-"));
   chmodSync(folder, 0o700);
   writeFileSync(join(folder, "token"), TOKEN);
@@ -203,7 +206,7 @@ async function main() {
     for (const [runtime, command] of runtimes) {
       for (const [way, settings] of ways) {
         for (const phase of ["standby", "active"]) {
-          const { cpuPercent, rssMiB, anonMiB } = await measure(command, {
+          const { cpuPercent, rssMiB, anonMiB } = await measureResourceUse(command, {
             folder,
             consul,
             settings,
@@ -217,15 +220,15 @@ async function main() {
         }
       }
     }
-    if (isHere("bun")) {
+    if (isOnPath("bun")) {
       const of = (fence) =>
-        measure(["bun"], {
+        measureResourceUse(["bun"], {
           folder,
           consul,
           settings: { servers: [consul.tls], caFile: consul.ca, fence },
           phase: "active",
           ms: seconds * 1_000,
-          worker: IDLE_ON_BUN,
+          worker: IDLE_BUN_WORKER_COMMAND,
           ofWorker: true,
         });
       const [without, fenced] = [await of("none"), await of("kernel-timer")];

@@ -12,14 +12,15 @@ const root = resolve(dirname(fileURLToPath(import.meta.url)), "../../..");
 const outdir = mkdtempSync(join(tmpdir(), "gvfx-bench-"));
 const env = { ...process.env, CDKTF_OUTDIR: outdir, CHECKPOINT_DISABLE: "1", CI: "1" };
 
-function once(command, args) {
+function measureSeconds(command, args) {
   const start = performance.now();
   const result = spawnSync(command, args, { cwd: root, env, encoding: "utf8" });
   if (result.status !== 0) throw new Error(`${command} ${args.join(" ")} failed:\n${result.stdout}${result.stderr}`);
   return (performance.now() - start) / 1000;
 }
 /** Returns the seconds of the fastest of `n` runs. Slower runs reflect other load on the machine. */
-const fastest = (n, command, args) => Math.min(...Array.from({ length: n }, () => once(command, args)));
+const fastestRunSeconds = (n, command, args) =>
+  Math.min(...Array.from({ length: n }, () => measureSeconds(command, args)));
 
 function peakMemory(command, args) {
   // The child process prints its own `process.resourceUsage().maxRSS`, which is in KiB.
@@ -32,13 +33,13 @@ function peakMemory(command, args) {
 try {
   // Use the same command line as cdktf: the `app` setting of cdktf.json.
   const [, ...app] = JSON.parse(readFileSync(join(root, "cdktf.json"), "utf8")).app.split(" ");
-  once("node", app); // builds the bundle before the timed runs
-  const ours = fastest(9, "node", app);
-  const start = fastest(9, "node", ["-e", "0"]);
+  measureSeconds("node", app); // builds the bundle before the timed runs
+  const ours = fastestRunSeconds(9, "node", app);
+  const start = fastestRunSeconds(9, "node", ["-e", "0"]);
   const memory = peakMemory("node", app);
   const cdktf = join("node_modules", ".bin", "cdktf");
-  const template = fastest(3, cdktf, ["synth", "--app", "npx tsx main.ts", "--output", outdir]);
-  const tsx = fastest(3, "npx", ["tsx", "main.ts"]);
+  const template = fastestRunSeconds(3, cdktf, ["synth", "--app", "npx tsx main.ts", "--output", outdir]);
+  const tsx = fastestRunSeconds(3, "npx", ["tsx", "main.ts"]);
   const growth = JSON.parse(
     spawnSync("node", [bundle.freshBundle("scripts/build/bench/growth.ts").file], { cwd: root, env, encoding: "utf8" })
       .stdout,

@@ -9,7 +9,7 @@ import { BindingsError, schemaDir } from "./providers.mjs";
 import { readTree } from "./tree.mjs";
 
 /** Returns the files of bindings/<provider> for each provider: one folder with an index.ts per resource. */
-export async function generate(bindings, providers) {
+export async function generateBindings(bindings, providers) {
   const { ConstructsMaker, TerraformProviderConstraint } = loadGenerator();
   const out = mkdtempSync(`${tmpdir()}/bindings-`);
   try {
@@ -34,13 +34,14 @@ function resourceFiles(dir) {
  * file.
  */
 function markOverrides(text) {
-  const marked = text.replace(INHERITED, "protected override ");
+  const marked = text.replace(INHERITED_MEMBER, "protected override ");
   // Only a provider inherits `alias`. In a resource, `alias` would be an ordinary attribute.
   return text.includes("extends cdktf.TerraformProvider ")
     ? marked.replace(INHERITED_ALIAS, "public override ")
     : marked;
 }
-const INHERITED = /\bprotected (?=synthesize(Hcl)?Attributes\(|(terraformResource|terraformAttribute|wrapsSet): )/g;
+const INHERITED_MEMBER =
+  /\bprotected (?=synthesize(Hcl)?Attributes\(|(terraformResource|terraformAttribute|wrapsSet): )/g;
 const INHERITED_ALIAS = /\bpublic (?=[gs]et alias\()/g;
 
 /**

@@ -14,7 +14,7 @@ export const schemaDir = (bindings) => `${bindings}/schemas`;
 /** Returns the file name under which cdktf's schema cache stores a provider. */
 export const schemaFile = ({ name, version }) => `${name}@${version}.json`;
 /** Returns a provider's key in the output of `terraform providers schema -json`. */
-export const address = ({ source }) => `registry.terraform.io/${source}`;
+export const providerAddress = ({ source }) => `registry.terraform.io/${source}`;
 export const sha256 = (text) => createHash("sha256").update(text).digest("hex");
 
 /** Reads providers.json: each provider's version, and the resources and data sources that the project uses. */
@@ -33,7 +33,7 @@ export function verifySchemas(bindings, providers) {
     const text = readFileSync(`${dir}/${file}`, "utf8");
     if (sha256(text) !== source[provider.name]?.sha256)
       return [`schemas/${file} is not the file that SOURCE.json records`];
-    const schema = JSON.parse(text).provider_schemas[address(provider)] ?? {};
+    const schema = JSON.parse(text).provider_schemas[providerAddress(provider)] ?? {};
     return [
       ...differingTypes(file, "resource", provider.resources, schema.resource_schemas),
       ...differingTypes(file, "data source", provider.dataSources, schema.data_source_schemas),

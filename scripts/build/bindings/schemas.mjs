@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { address, BindingsError, schemaFile, sha256 } from "./providers.mjs";
+import { providerAddress, BindingsError, schemaFile, sha256 } from "./providers.mjs";
 
 /** Returns the files of bindings/schemas: one schema per provider, and SOURCE.json, which records their origin. */
 export function extractSchemas(providers, env) {
@@ -14,16 +14,16 @@ export function extractSchemas(providers, env) {
   const files = new Map();
   const source = {};
   for (const provider of providers) {
-    const all = full.provider_schemas[address(provider)];
-    const text = toJson({
+    const all = full.provider_schemas[providerAddress(provider)];
+    const text = toSortedJson({
       format_version: full.format_version,
       // cdktf writes this version into every binding, and would otherwise write "undefined".
-      provider_versions: { [address(provider)]: provider.version },
-      provider_schemas: { [address(provider)]: trim(provider, all) },
+      provider_versions: { [providerAddress(provider)]: provider.version },
+      provider_schemas: { [providerAddress(provider)]: trimSchema(provider, all) },
     });
     files.set(schemaFile(provider), text);
     source[provider.name] = {
-      address: address(provider),
+      address: providerAddress(provider),
       version: provider.version,
       obtained: `terraform ${terraformVersion} providers schema -json, by scripts/build/bindings.mjs --schemas`,
       kept: {
@@ -33,10 +33,10 @@ export function extractSchemas(providers, env) {
       sha256: sha256(text),
     };
   }
-  return files.set("SOURCE.json", toJson(source));
+  return files.set("SOURCE.json", toSortedJson(source));
 }
 
-function trim({ resources, dataSources }, all) {
+function trimSchema({ resources, dataSources }, all) {
   const pick = (schemas, types) => Object.fromEntries(types.map((type) => [type, schemas[type]]));
   return {
     provider: all.provider,
@@ -47,7 +47,7 @@ function trim({ resources, dataSources }, all) {
 
 function refuseUnknownTypes(providers, full) {
   const unknown = providers.flatMap((provider) => {
-    const { resource_schemas, data_source_schemas } = full.provider_schemas[address(provider)];
+    const { resource_schemas, data_source_schemas } = full.provider_schemas[providerAddress(provider)];
     const named = `${provider.source} ${provider.version}`;
     const absent = (kind, wanted, known) =>
       wanted.filter((type) => !(type in known)).map((type) => `${named} has no ${kind} ${type}`);
@@ -69,17 +69,17 @@ function readFromTerraform(providers, env) {
   try {
     const required = Object.fromEntries(providers.map(({ name, source, version }) => [name, { source, version }]));
     writeFileSync(`${dir}/main.tf.json`, JSON.stringify({ terraform: { required_providers: required } }));
-    terraform(dir, env, "init", "-input=false", "-no-color");
+    runTerraform(dir, env, "init", "-input=false", "-no-color");
     return {
-      full: JSON.parse(terraform(dir, env, "providers", "schema", "-json")),
-      terraformVersion: JSON.parse(terraform(dir, env, "version", "-json")).terraform_version,
+      full: JSON.parse(runTerraform(dir, env, "providers", "schema", "-json")),
+      terraformVersion: JSON.parse(runTerraform(dir, env, "version", "-json")).terraform_version,
     };
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
 }
 
-function terraform(cwd, env, ...args) {
+function runTerraform(cwd, env, ...args) {
   // A provider's full schema exceeds spawnSync's default buffer of 1 MiB.
   const { error, status, stdout, stderr } = spawnSync("terraform", args, {
     cwd,
@@ -104,7 +104,7 @@ function terraform(cwd, env, ...args) {
 }
 
 /** Serializes with sorted keys, so that a new extraction differs only where the provider changed. */
-function toJson(value) {
+function toSortedJson(value) {
   const sorted = (_key, item) =>
     item && typeof item === "object" && !Array.isArray(item)
       ? Object.fromEntries(Object.entries(item).sort(([a], [b]) => (a < b ? -1 : 1)))

@@ -11,22 +11,22 @@ export function readTree(dir) {
 }
 
 /** Lists the files in `dir` that are missing, changed or stale compared with `files`. */
-export function differences(dir, files) {
+export function diffTree(dir, files) {
   const present = readTree(dir);
   const paths = [...new Set([...files.keys(), ...present.keys()])].sort();
   return paths
     .filter((path) => files.get(path) !== present.get(path))
-    .map((path) => ({ path: `${dir}/${path}`, state: stateOf(path, files, present) }));
+    .map((path) => ({ path: `${dir}/${path}`, state: classifyDifference(path, files, present) }));
 }
 
-function stateOf(path, files, present) {
+function classifyDifference(path, files, present) {
   if (!present.has(path)) return "missing";
   return files.has(path) ? "changed" : "stale";
 }
 
 /** Writes and deletes files until `dir` contains exactly `files`. Returns the changes made. */
-export function apply(dir, files) {
-  const changes = differences(dir, files);
+export function syncTree(dir, files) {
+  const changes = diffTree(dir, files);
   for (const { path, state } of changes) {
     if (state === "stale") {
       rmSync(path);

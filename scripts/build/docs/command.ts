@@ -9,7 +9,7 @@ import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { DRILL_PAGE, keepMeasurements, readDrillRecord, renderDrillPage } from "./drill";
-import { foundationPage, type Addressed } from "./foundation";
+import { foundationPage, type StackJson } from "./foundation";
 import { guardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE, commandsPage } from "./reference-commands";
 import { CONTRACTS_PAGE, contractsPage } from "./reference-contracts";
@@ -21,7 +21,7 @@ import type { Environment } from "../../../environments/schema";
 /** Generates the pages of a higher layer of scripts/, which build/ may not import. */
 export type PageSource = (env: Environment) => Page[];
 
-const example = () => parseEnvironment("production", production);
+const productionExample = () => parseEnvironment("production", production);
 
 /**
  * Returns the path and text of each generated page. Names, addresses and values come from the production example, never
@@ -31,7 +31,7 @@ export async function generatedPages(program: Command, sources: readonly PageSou
   // Imported lazily, so that other commands load neither cdktf nor the parser that reads the schema's source files.
   const { synthesize } = await import("../../../synth");
   const { ENVIRONMENT_PAGE, environmentPage } = await import("./reference-environment");
-  const env = example();
+  const env = productionExample();
   const record = readDrillRecord();
   const worker = workerPage(env);
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-docs-"));
@@ -39,7 +39,7 @@ export async function generatedPages(program: Command, sources: readonly PageSou
     synthesize(env, outdir);
     const foundation = JSON.parse(
       readFileSync(join(outdir, "stacks", "foundation", "cdk.tf.json"), "utf8"),
-    ) as Addressed;
+    ) as StackJson;
     return [
       { file: "docs/reference/guardrails.md", text: guardrailsPage() },
       { file: "docs/reference/foundation.md", text: foundationPage(foundation) },
@@ -57,7 +57,7 @@ export async function generatedPages(program: Command, sources: readonly PageSou
 }
 
 export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): Command {
-  const run = createActionFactory(example, io);
+  const run = createActionFactory(productionExample, io);
   return declareExitCodes(new Command("docs"), { onError: EXIT.failed })
     .description("regenerate the generated pages of docs/")
     .option("--check", "write nothing; fail if a page is out of date")

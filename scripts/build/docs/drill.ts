@@ -1,9 +1,9 @@
 /** Writes drill measurements into docs/. If no drill was recorded, the pages keep their existing figures. */
 import { existsSync, readFileSync } from "node:fs";
 import { casesTable } from "../../drill/cases-table";
-import { DRILL_RECORD, FORMAT, type DrillRecord } from "../../drill/report/json";
+import { DRILL_RECORD_PATH, JSON_FORMAT_VERSION, type DrillRecord } from "../../drill/report/json";
 import { drillSummary } from "../../drill/report/markdown";
-import { withTables } from "./worker";
+import { replaceMarkedTables } from "./worker";
 
 export const DRILL_PAGE = "docs/reference/drill.md";
 
@@ -12,18 +12,22 @@ export const DRILL_PAGE = "docs/reference/drill.md";
  * @returns undefined if no drill was recorded in this checkout
  * @throws Error if the record has another format version
  */
-export function readDrillRecord(file = DRILL_RECORD): DrillRecord | undefined {
+export function readDrillRecord(file = DRILL_RECORD_PATH): DrillRecord | undefined {
   if (!existsSync(file)) return undefined;
   const record = JSON.parse(readFileSync(file, "utf8")) as DrillRecord;
-  if (record.format !== FORMAT)
+  if (record.format !== JSON_FORMAT_VERSION)
     throw new Error(
-      `${file} has format ${record.format}, and this code reads ${FORMAT}, so ${DRILL_PAGE} cannot be made from it; run the drill again and record it`,
+      `${file} has format ${record.format}, and this code reads ${JSON_FORMAT_VERSION}, so ${DRILL_PAGE} cannot be made from it; run the drill again and record it`,
     );
   return record;
 }
 
 export function renderDrillPage(page: string, record: DrillRecord | undefined): string {
-  return withTables(page, { cases: casesTable(), ...(record && { results: drillSummary(record) }) }, DRILL_PAGE);
+  return replaceMarkedTables(
+    page,
+    { cases: casesTable(), ...(record && { results: drillSummary(record) }) },
+    DRILL_PAGE,
+  );
 }
 
 /** Copies each row's measurement from the previous docs/design/worker.md into the row with the same id. */

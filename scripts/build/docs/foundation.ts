@@ -1,48 +1,48 @@
 /** Generates docs/reference/foundation.md: the components of the foundation stack, with their Terraform addresses. */
 
 /** The sections of a stack's Terraform JSON from which addresses are derived. */
-export interface Addressed {
+export interface StackJson {
   readonly resource?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly data?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly output?: Readonly<Record<string, unknown>>;
 }
 
-interface Row {
-  readonly thing: string;
+interface ComponentRow {
+  readonly component: string;
   /** Prefixes of the Terraform addresses that belong to this row, including any `data.`. */
   readonly addresses: readonly string[];
 }
 
-export const FOUNDATION_ROWS: readonly Row[] = [
+export const FOUNDATION_ROWS: readonly ComponentRow[] = [
   {
-    thing: "Tailnet policy: tags, grants, tests; merged into yours at plan time",
+    component: "Tailnet policy: tags, grants, tests; merged into yours at plan time",
     addresses: [
       "tailscale_acl.tailnet_policy",
       "data.tailscale_acl.tailnet_live-policy",
       "data.tailscale_devices.tailnet_all-devices",
     ],
   },
-  { thing: "Original tailnet policy, for rollback", addresses: ["terraform_data.tailnet_policy-as-found"] },
+  { component: "Original tailnet policy, for rollback", addresses: ["terraform_data.tailnet_policy-as-found"] },
   {
-    thing: "Tags of the existing nodes",
+    component: "Tags of the existing nodes",
     addresses: ["tailscale_device_tags.tailnet_tags", "data.tailscale_devices.tailnet_device"],
   },
-  { thing: "No key expiry on the nodes", addresses: ["tailscale_device_key.tailnet_key"] },
-  { thing: "Split DNS for Consul's domain", addresses: ["tailscale_dns_split_nameservers.tailnet_consul-dns"] },
+  { component: "No key expiry on the nodes", addresses: ["tailscale_device_key.tailnet_key"] },
+  { component: "Split DNS for Consul's domain", addresses: ["tailscale_dns_split_nameservers.tailnet_consul-dns"] },
   {
-    thing: "Witness auth key: single-use, tagged, preauthorized",
+    component: "Witness auth key: single-use, tagged, preauthorized",
     addresses: ["tailscale_tailnet_key.tailnet_witness-key"],
   },
   {
-    thing: "Vultr witness, with cloud-init that installs pinned Tailscale and Nomad",
+    component: "Vultr witness, with cloud-init that installs pinned Tailscale and Nomad",
     addresses: ["vultr_instance.witness_machine_instance", "data.vultr_os.witness_machine_os"],
   },
   {
-    thing: "Reserved public address, which a recreated witness keeps",
+    component: "Reserved public address, which a recreated witness keeps",
     addresses: ["vultr_reserved_ip.witness_machine_public-address", "output.witness-public-address"],
   },
   {
-    thing: "Firewall that admits no public TCP",
+    component: "Firewall that admits no public TCP",
     addresses: [
       "vultr_firewall_group.witness_machine_firewall",
       "vultr_firewall_rule.witness_machine_tailscale",
@@ -50,48 +50,48 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     ],
   },
   {
-    thing: "The witness's SSH host key, generated before the machine exists",
+    component: "The witness's SSH host key, generated before the machine exists",
     addresses: ["tls_private_key.witness_machine_host-key"],
   },
   {
-    thing: "The witness's tailnet name, unique per machine so that a lost one can be recreated",
+    component: "The witness's tailnet name, unique per machine so that a lost one can be recreated",
     addresses: ["data.tailscale_devices.witness-name", "data.vultr_instances.witness-name"],
   },
   {
-    thing: "The witness's tailnet address",
+    component: "The witness's tailnet address",
     addresses: ["data.tailscale_device.witness_device", "terraform_data.witness_device_address"],
   },
   {
-    thing: "Consul's gossip key and CA, copied from a node to the witness",
+    component: "Consul's gossip key and CA, copied from a node to the witness",
     addresses: ["terraform_data.witness_consul-trust_delivery"],
   },
-  { thing: "Nomad CA", addresses: ["tls_private_key.pki_ca-key", "tls_self_signed_cert.pki_ca"] },
+  { component: "Nomad CA", addresses: ["tls_private_key.pki_ca-key", "tls_self_signed_cert.pki_ca"] },
   {
-    thing: "Node certificates, each valid for server and client",
+    component: "Node certificates, each valid for server and client",
     addresses: ["tls_private_key.pki_", "tls_cert_request.pki_", "tls_locally_signed_cert.pki_"],
   },
-  { thing: "Gossip key", addresses: ["random_bytes.pki_gossip"] },
+  { component: "Gossip key", addresses: ["random_bytes.pki_gossip"] },
   {
-    thing: "Check that no node runs a foreign Nomad or Consul, before any node is changed",
+    component: "Check that no node runs a foreign Nomad or Consul, before any node is changed",
     addresses: ["terraform_data.ownership_"],
   },
-  { thing: "Node bundles, first start: all servers not yet running", addresses: ["terraform_data.nodes_start"] },
+  { component: "Node bundles, first start: all servers not yet running", addresses: ["terraform_data.nodes_start"] },
   {
-    thing: "Node bundles, rolling update: one node at a time, with a quorum check before and after",
+    component: "Node bundles, rolling update: one node at a time, with a quorum check before and after",
     addresses: ["terraform_data.nodes_turn"],
   },
   {
-    thing: "ACL bootstrap with a secret that no plan or apply prints",
+    component: "ACL bootstrap with a secret that no plan or apply prints",
     addresses: ["random_bytes.acl_secret", "terraform_data.acl_bootstrap", "output.management-token"],
   },
-  { thing: "Namespace", addresses: ["nomad_namespace.access_namespace"] },
-  { thing: "Scheduler configuration", addresses: ["nomad_scheduler_config.access_scheduler"] },
+  { component: "Namespace", addresses: ["nomad_namespace.access_namespace"] },
+  { component: "Scheduler configuration", addresses: ["nomad_scheduler_config.access_scheduler"] },
   {
-    thing: "ACL policies and roles: deployer, operator, reader, guardian",
+    component: "ACL policies and roles: deployer, operator, reader, guardian",
     addresses: ["nomad_acl_policy.access_policy", "nomad_acl_role.access_role"],
   },
   {
-    thing: "Least-privilege tokens",
+    component: "Least-privilege tokens",
     addresses: [
       "nomad_acl_token.access_token",
       "output.deployer-token",
@@ -101,23 +101,29 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     ],
   },
   {
-    thing: "Nomad policies for jobs: variables, the guardian's evaluations, the backup's snapshot",
+    component: "Nomad policies for jobs: variables, the guardian's evaluations, the backup's snapshot",
     addresses: [
       "nomad_acl_policy.access_variables",
       "nomad_acl_policy.access_ledger",
       "nomad_acl_policy.access_status",
     ],
   },
-  { thing: "KV version 2 mount", addresses: ["vault_mount.vault-workloads_kv"] },
-  { thing: "Vault JWT auth for Nomad workload identity", addresses: ["vault_jwt_auth_backend.vault-workloads_login"] },
+  { component: "KV version 2 mount", addresses: ["vault_mount.vault-workloads_kv"] },
   {
-    thing: "One Vault role and policy per job, bound to namespace and job id",
+    component: "Vault JWT auth for Nomad workload identity",
+    addresses: ["vault_jwt_auth_backend.vault-workloads_login"],
+  },
+  {
+    component: "One Vault role and policy per job, bound to namespace and job id",
     addresses: ["vault_jwt_auth_backend_role.vault-workloads_role", "vault_policy.vault-workloads_policy"],
   },
-  { thing: "Vault policy for operators who write the secrets", addresses: ["vault_policy.vault-workloads_operator"] },
-  { thing: "Consul JWT auth method", addresses: ["consul_acl_auth_method.consul-workloads_login"] },
   {
-    thing: "One Consul binding rule, role and policy per job that registers a service",
+    component: "Vault policy for operators who write the secrets",
+    addresses: ["vault_policy.vault-workloads_operator"],
+  },
+  { component: "Consul JWT auth method", addresses: ["consul_acl_auth_method.consul-workloads_login"] },
+  {
+    component: "One Consul binding rule, role and policy per job that registers a service",
     addresses: [
       "consul_acl_binding_rule.consul-workloads",
       "consul_acl_role.consul-workloads",
@@ -125,7 +131,7 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     ],
   },
   {
-    thing: "Consul tokens of each node's agents",
+    component: "Consul tokens of each node's agents",
     addresses: [
       "consul_acl_policy.consul-agents",
       "consul_acl_token.consul-agents",
@@ -133,14 +139,14 @@ export const FOUNDATION_ROWS: readonly Row[] = [
     ],
   },
   {
-    thing: "The CA certificate, for later stacks and tools",
+    component: "The CA certificate, for later stacks and tools",
     addresses: ["output.cross-stack-output", "output.nomad-ca"],
   },
 ];
 
 /** Lists the addresses of a stack's resources, data sources and outputs, sorted. */
-export function addressesOf(stack: Addressed): string[] {
-  const of = (prefix: string, types: Addressed["resource"]) =>
+export function listStackAddresses(stack: StackJson): string[] {
+  const of = (prefix: string, types: StackJson["resource"]) =>
     Object.entries(types ?? {}).flatMap(([type, names]) =>
       Object.keys(names).map((name) => `${prefix}${type}.${name}`),
     );
@@ -152,17 +158,17 @@ export function addressesOf(stack: Addressed): string[] {
 }
 
 /** Address prefixes with their rows. Sorted longest first, so that the most specific prefix matches. */
-const OWNERS = FOUNDATION_ROWS.flatMap((row) => row.addresses.map((prefix) => ({ row, prefix }))).sort(
+const ROWS_BY_PREFIX = FOUNDATION_ROWS.flatMap((row) => row.addresses.map((prefix) => ({ row, prefix }))).sort(
   (a, b) => b.prefix.length - a.prefix.length,
 );
 
 /** Returns the addresses whose longest matching prefix belongs to `row`. */
-export function rowAddresses(row: Row, all: readonly string[]): string[] {
-  return all.filter((address) => OWNERS.find(({ prefix }) => address.startsWith(prefix))?.row === row);
+export function rowAddresses(row: ComponentRow, all: readonly string[]): string[] {
+  return all.filter((address) => ROWS_BY_PREFIX.find(({ prefix }) => address.startsWith(prefix))?.row === row);
 }
 
-export function foundationPage(stack: Addressed): string {
-  const all = addressesOf(stack);
+export function foundationPage(stack: StackJson): string {
+  const all = listStackAddresses(stack);
   return [
     "# What foundation contains",
     "",
@@ -174,7 +180,7 @@ export function foundationPage(stack: Addressed): string {
     "|---|---|",
     ...FOUNDATION_ROWS.map(
       (row) =>
-        `| ${row.thing} | ${rowAddresses(row, all)
+        `| ${row.component} | ${rowAddresses(row, all)
           .map((address) => `\`${address}\``)
           .join("<br>")} |`,
     ),

@@ -4,7 +4,7 @@ import { JOB_RULES } from "../../../constructs/guardrails/rules";
 
 const TABLE_HEADER = ["| rule | requirement | test cases |", "|---|---|---|"];
 
-function row({ id, rule, defects }: (typeof RESOURCE_RULES)[number]): string {
+function formatRuleRow({ id, rule, defects }: (typeof RESOURCE_RULES)[number]): string {
   return `| \`${id}\` | ${rule} | ${defects.length} |`;
 }
 
@@ -22,14 +22,14 @@ export function guardrailsPage(): string {
       "The test cases are in `__tests__/guardrails/defects.ts`.",
     "",
     ...TABLE_HEADER,
-    ...JOB_RULES.map(row),
+    ...JOB_RULES.map(formatRuleRow),
     "",
     "## Resources and stacks",
     "",
     "These are in constructs/guardrails/guardrails.ts, with test cases in `__tests__/guardrails/guardrails.test.ts`.",
     "",
     ...TABLE_HEADER,
-    ...RESOURCE_RULES.map(row),
+    ...RESOURCE_RULES.map(formatRuleRow),
     "",
     "## Other checks",
     "",

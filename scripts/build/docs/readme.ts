@@ -2,14 +2,14 @@
  * Updates the headline figures in README.md from docs/reference/measured.md. The rest of the README is not generated.
  */
 import { readFileSync } from "node:fs";
-import { withTables } from "./worker";
+import { replaceMarkedTables } from "./worker";
 
 export const README = "README.md";
 const MEASUREMENTS = "docs/reference/measured.md";
 
 export function readmePage(): string {
   const figures = renderHeadlineFigures(readFileSync(MEASUREMENTS, "utf8"));
-  return withTables(readFileSync(README, "utf8"), { figures }, README);
+  return replaceMarkedTables(readFileSync(README, "utf8"), { figures }, README);
 }
 
 /** Copies each table row that has a bold label, and links it to its section. */

@@ -6,7 +6,7 @@ import { commandPath } from "../../command/invocation";
 export const COMMANDS_PAGE = "docs/reference/commands.md";
 
 export function commandsPage(program: Command): string {
-  const commands = leaves(program);
+  const commands = listRunnableCommands(program);
   return `# Reference: commands
 
 Run each as \`npm run gvfx -- ‹command›\`; \`--help\` lists its options. \`GVFX_ENV\` selects the environment.
@@ -21,21 +21,21 @@ Run each as \`npm run gvfx -- ‹command›\`; \`--help\` lists its options. \`G
 
 | command | purpose |
 |---|---|
-${commands.map(row).join("\n")}
+${commands.map(formatCommandRow).join("\n")}
 `;
 }
 
-function leaves(command: Command): Command[] {
-  const own = command.parent && (command.commands.length === 0 || answersItself(command)) ? [command] : [];
-  return [...own, ...command.commands.flatMap(leaves)];
+function listRunnableCommands(command: Command): Command[] {
+  const own = command.parent && (command.commands.length === 0 || hasActionHandler(command)) ? [command] : [];
+  return [...own, ...command.commands.flatMap(listRunnableCommands)];
 }
 
 /** Returns whether a command has an action handler, which lets a command group run without a subcommand. */
-export function answersItself(command: Command): boolean {
+export function hasActionHandler(command: Command): boolean {
   return Boolean((command as unknown as { _actionHandler: unknown })._actionHandler);
 }
 
-function row(command: Command): string {
+function formatCommandRow(command: Command): string {
   const name = commandPath(command);
   const given = command.registeredArguments.map((argument) =>
     argument.required ? `<${argument.name()}>` : `[${argument.name()}]`,

@@ -47,7 +47,7 @@ export function contractsPage(env: Environment): string {
     "|---|---|---|---|",
     ...Object.values(JOBS).map(
       (job) =>
-        `| \`${job}\` | ${codes(servicesOf(job))} | ${SECRETS.some(({ readers }) => readers.includes(job)) ? `\`${vaultRole(namespace, job)}\`` : ""} | ${VOLUME_JOBS.includes(job) ? `\`${hostVolume(job)}\`` : ""} |`,
+        `| \`${job}\` | ${formatCodeList(servicesOf(job))} | ${SECRETS.some(({ readers }) => readers.includes(job)) ? `\`${vaultRole(namespace, job)}\`` : ""} | ${VOLUME_JOBS.includes(job) ? `\`${hostVolume(job)}\`` : ""} |`,
     ),
     "",
     "## Endpoints",
@@ -76,17 +76,17 @@ export function contractsPage(env: Environment): string {
     "|---|---|---|---|",
     ...LONG_ROUTES.map(
       ({ service, method, path, timeout, why }) =>
-        `| ${service} | \`${method} ${cell(path)}\` | ${timeout.toString()} | ${cell(why)} |`,
+        `| ${service} | \`${method} ${escapeTableCell(path)}\` | ${timeout.toString()} | ${escapeTableCell(why)} |`,
     ),
     "",
     "## Consul keys",
     "",
     "| key | values | meaning |",
     "|---|---|---|",
-    `| \`${kv.workerOwner}\` | ${codes(WORKER_OWNERS)} | who may run the worker |`,
+    `| \`${kv.workerOwner}\` | ${formatCodeList(WORKER_OWNERS)} | who may run the worker |`,
     `| \`${kv.workerLease}\` | a session lock | who holds the lease |`,
-    `| \`${kv.traffic}\` | ${codes(TRAFFIC_TARGETS)} | where the gateway routes requests |`,
-    `| \`${kv.sections}\` | ${codes(SECTION_STATES)} | whether the section routes are open |`,
+    `| \`${kv.traffic}\` | ${formatCodeList(TRAFFIC_TARGETS)} | where the gateway routes requests |`,
+    `| \`${kv.sections}\` | ${formatCodeList(SECTION_STATES)} | whether the section routes are open |`,
     `| \`${kv.tradingHalt}\` | JSON with \`state\`, \`since\` and \`reason\` | the last [trading halt](../guides/trading-halt.md). Any value but a resumed record halts |`,
     `| \`${kv.evidence}/…\` | a verdict | evidence for a cutover gate |`,
     "",
@@ -107,7 +107,7 @@ export function contractsPage(env: Environment): string {
     "|---|---|---|---|---|",
     ...SECRETS.map(
       ({ field, path, readers, origin, required, purpose }) =>
-        `| \`${field}\` | \`${path}\` | ${readers.join(", ") || "an operator"} | ${origin}${required ? "" : ", optional"} | ${cell(purpose)} |`,
+        `| \`${field}\` | \`${path}\` | ${readers.join(", ") || "an operator"} | ${origin}${required ? "" : ", optional"} | ${escapeTableCell(purpose)} |`,
     ),
     "",
     "## The app's environment",
@@ -118,7 +118,7 @@ export function contractsPage(env: Environment): string {
     `|---|---|---|${APP_SERVICES.map(() => "---|").join("")}`,
     ...ENV_CONTRACT.map(
       (entry) =>
-        `| \`${entry.key}\`${entry.required ? ", required" : ""} | ${entry.kind}${entry.secret ? ", secret" : ""} | ${entry.default === null || entry.default === "" ? "" : `\`${cell(entry.default)}\``} | ${APP_SERVICES.map((service) => sourceText(specs.get(service)![entry.key], entry.services.includes(service))).join(" | ")} |`,
+        `| \`${entry.key}\`${entry.required ? ", required" : ""} | ${entry.kind}${entry.secret ? ", secret" : ""} | ${entry.default === null || entry.default === "" ? "" : `\`${escapeTableCell(entry.default)}\``} | ${APP_SERVICES.map((service) => formatValueSource(specs.get(service)![entry.key], entry.services.includes(service))).join(" | ")} |`,
     ),
     "",
     "Generated from `contracts/` by `npm run docs`.",
@@ -126,16 +126,19 @@ export function contractsPage(env: Environment): string {
   ].join("\n");
 }
 
-function sourceText(source: ReturnType<typeof appEnvironment>[string] | undefined, takes: boolean): string {
-  if (!source) return takes ? "default" : "";
+function formatValueSource(
+  source: ReturnType<typeof appEnvironment>[string] | undefined,
+  isReadByService: boolean,
+): string {
+  if (!source) return isReadByService ? "default" : "";
   if (source.from === "secret") return "secret";
-  return source.from === "variable" ? "variable" : `\`${cell(source.value)}\``;
+  return source.from === "variable" ? "variable" : `\`${escapeTableCell(source.value)}\``;
 }
 
-function codes(values: readonly string[]): string {
+function formatCodeList(values: readonly string[]): string {
   return values.map((value) => `\`${value}\``).join(", ");
 }
 
-function cell(text: string): string {
+function escapeTableCell(text: string): string {
   return text.replaceAll("|", "\\|").replace(/\s+/g, " ");
 }

@@ -4,7 +4,7 @@ import { Duration, Size } from "../../../contracts/units";
 import { environmentSchema } from "../../../environments/schema";
 import { defaultsFor } from "../../../environments/schema/defaults";
 import { valueAt } from "../../../environments/schema/paths";
-import { commentsOf, membersKey, schemaComments, type Comments } from "./schema-comments";
+import { findFieldComments, membersKey, readSchemaComments, type SchemaComments } from "./schema-comments";
 
 export interface FieldRow {
   /** Dotted path of the field, such as "nomad.certificateRenewal" or "nodes[].ssh.port". */
@@ -21,7 +21,7 @@ export interface FieldRow {
 }
 
 /** A schema's definition, as zod 4 exposes it. */
-interface Def {
+interface ZodDefinition {
   readonly type: string;
   readonly innerType?: z.ZodType;
   readonly defaultValue?: unknown;
@@ -49,28 +49,28 @@ interface Field {
 }
 
 /** Placeholder for a field's name. An object's comment that contains it is the template for its uncommented fields. */
-const KEY = "<key>";
-const LONGEST_EXAMPLE = 40;
-const LEGACY_SCRIPT = "[built-in script](../../environments/schema/legacy-commands.ts)";
+const KEY_PLACEHOLDER = "<key>";
+const MAX_EXAMPLE_LENGTH = 40;
+const LEGACY_SCRIPT_LINK = "[built-in script](../../environments/schema/legacy-commands.ts)";
 
-const defOf = (schema: z.ZodType): Def => schema._zod.def as unknown as Def;
-const parentOf = (path: string): string => path.replace(/\.?[^.]*$/, "");
+const zodDefinition = (schema: z.ZodType): ZodDefinition => schema._zod.def as unknown as ZodDefinition;
+const parentPath = (path: string): string => path.replace(/\.?[^.]*$/, "");
 
 /**
  * Returns a row for every field, in schema order. An object that repeats an earlier one gets a single row that refers
  * to it.
  */
-export function environmentRows(comments: Comments): FieldRow[] {
+export function environmentRows(comments: SchemaComments): FieldRow[] {
   const listed = new Map<z.ZodType | string, string>();
 
   const members = ({ schema, path, variant, comment, fallback }: Field): Field[] => {
-    const shape = defOf(schema).shape!;
-    const own = commentsOf(comments, Object.keys(shape));
+    const shape = zodDefinition(schema).shape!;
+    const own = findFieldComments(comments, Object.keys(shape));
     return Object.entries(shape).map(([name, member]) => ({
       schema: member,
       path: path === "" ? name : `${path}.${name}`,
       variant,
-      comment: own[name] ?? (comment?.includes(KEY) ? comment.replace(KEY, name) : undefined),
+      comment: own[name] ?? (comment?.includes(KEY_PLACEHOLDER) ? comment.replace(KEY_PLACEHOLDER, name) : undefined),
       fallback: valueAt(fallback, [name]),
       templated: !(name in own),
     }));
@@ -79,18 +79,18 @@ export function environmentRows(comments: Comments): FieldRow[] {
   const objectRows = (field: Field): FieldRow[] => {
     const { schema, path, comment, fallback, optional } = field;
     const complete = schema.safeParse(fallback).success;
-    const row = rowOf({ ...field, fallback: complete && !optional ? fallback : undefined }, "object");
+    const row = buildFieldRow({ ...field, fallback: complete && !optional ? fallback : undefined }, "object");
     // Siblings with the same fields differ only in their defaults, which one row can show if they are complete.
-    const key = complete ? `${parentOf(path)} ${membersKey(Object.keys(defOf(schema).shape!))}` : schema;
+    const key = complete ? `${parentPath(path)} ${membersKey(Object.keys(zodDefinition(schema).shape!))}` : schema;
     const first = listed.get(key);
     if (first !== undefined) return [{ ...row, notes: [`Same fields as \`${first}\`.`] }];
     listed.set(key, path);
-    const hasRow = optional || (comment !== undefined && !comment.includes(KEY));
+    const hasRow = optional || (comment !== undefined && !comment.includes(KEY_PLACEHOLDER));
     return [...(hasRow ? [row] : []), ...members(field).flatMap(walk)];
   };
 
   const variantRows = (field: Field, discriminator: string, options: readonly z.ZodType[]): FieldRow[] => {
-    const values = options.map((option) => defOf(defOf(option).shape![discriminator]).values![0]);
+    const values = options.map((option) => zodDefinition(zodDefinition(option).shape![discriminator]).values![0]);
     const variants = options.map((schema, i) => {
       const isDefault = values[i] === valueAt(field.fallback, [discriminator]);
       return members({
@@ -100,25 +100,28 @@ export function environmentRows(comments: Comments): FieldRow[] {
       });
     });
     const isSelector = ({ path }: Field): boolean => path === `${field.path}.${discriminator}`;
-    const type = typeof values[0] === "boolean" ? "boolean" : values.map(code).join(", ");
+    const type = typeof values[0] === "boolean" ? "boolean" : values.map(formatInlineJson).join(", ");
     return [
-      ...(field.optional ? [rowOf({ ...field, fallback: undefined }, "object")] : []),
-      rowOf({ ...variants[0].find(isSelector)!, variant: field.variant }, type),
+      ...(field.optional ? [buildFieldRow({ ...field, fallback: undefined }, "object")] : []),
+      buildFieldRow({ ...variants[0].find(isSelector)!, variant: field.variant }, type),
       ...variants.flat().flatMap((member) => (isSelector(member) ? [] : walk(member))),
     ];
   };
 
   const walk = (field: Field): FieldRow[] => {
-    const { type, innerType, defaultValue, element, discriminator, options } = defOf(field.schema);
+    const { type, innerType, defaultValue, element, discriminator, options } = zodDefinition(field.schema);
     if (type === "optional") return walk({ ...field, schema: innerType!, optional: true });
     if (type === "prefault") return walk({ ...field, schema: innerType!, fallback: field.fallback ?? defaultValue });
     if (type === "object") return objectRows(field);
     if (discriminator !== undefined) return variantRows(field, discriminator, options!);
-    if (element && defOf(element).type === "object") {
+    if (element && zodDefinition(element).type === "object") {
       const item = { ...field, schema: element, path: `${field.path}[]`, fallback: valueAt(field.fallback, [0]) };
-      return [rowOf({ ...field, fallback: undefined, templated: true }, "list"), ...members(item).flatMap(walk)];
+      return [
+        buildFieldRow({ ...field, fallback: undefined, templated: true }, "list"),
+        ...members(item).flatMap(walk),
+      ];
     }
-    return [rowOf(field, typeText(field.schema))];
+    return [buildFieldRow(field, formatType(field.schema))];
   };
 
   return members({ schema: environmentSchema, path: "", variant: "", fallback: defaultsFor({}) }).flatMap(walk);
@@ -128,51 +131,61 @@ export function environmentRows(comments: Comments): FieldRow[] {
  * Builds a field's table row. In the field's comment, `@default JSON` documents a default applied by the code that
  * reads the field, and `@default required` marks a field that a cross-field check requires.
  */
-function rowOf({ schema, path, variant, comment = "", fallback, optional, templated }: Field, type: string): FieldRow {
+function buildFieldRow(
+  { schema, path, variant, comment = "", fallback, optional, templated }: Field,
+  type: string,
+): FieldRow {
   const [description, stated] = comment.split(/\s*@default /) as [string, string?];
   const row = { path, variant, type, description };
   if (stated !== undefined) return { ...row, default: stated === "required" ? stated : `\`${stated}\``, notes: [] };
   if (fallback !== undefined)
     return {
       ...row,
-      default: path.startsWith("legacy.commands.") && code(fallback).length > 100 ? LEGACY_SCRIPT : code(fallback),
-      notes: optional ? [`The default applies only if \`${parentOf(path)}\` is omitted.`] : [],
+      default:
+        path.startsWith("legacy.commands.") && formatInlineJson(fallback).length > 100
+          ? LEGACY_SCRIPT_LINK
+          : formatInlineJson(fallback),
+      notes: optional ? [`The default applies only if \`${parentPath(path)}\` is omitted.`] : [],
     };
-  const example = templated ? undefined : exampleOf(schema);
-  const shown = example !== undefined && JSON.stringify(example).length <= LONGEST_EXAMPLE;
-  return { ...row, default: optional ? "none" : "required", notes: shown ? [`Example: ${code(example)}.`] : [] };
+  const example = templated ? undefined : findExample(schema);
+  const shown = example !== undefined && JSON.stringify(example).length <= MAX_EXAMPLE_LENGTH;
+  return {
+    ...row,
+    default: optional ? "none" : "required",
+    notes: shown ? [`Example: ${formatInlineJson(example)}.`] : [],
+  };
 }
 
-function exampleOf(schema: z.ZodType): unknown {
+function findExample(schema: z.ZodType): unknown {
   const meta = schema.meta() as { readonly example?: unknown } | undefined;
   if (meta?.example !== undefined) return meta.example;
-  const { element } = defOf(schema);
-  const one = element && exampleOf(element);
+  const { element } = zodDefinition(schema);
+  const one = element && findExample(element);
   return one === undefined ? undefined : [one];
 }
 
-function typeText(schema: z.ZodType): string {
-  const def = defOf(schema);
+function formatType(schema: z.ZodType): string {
+  const def = zodDefinition(schema);
   switch (def.type) {
     case "pipe": {
-      const { data } = schema.safeParse(exampleOf(schema));
+      const { data } = schema.safeParse(findExample(schema));
       if (data instanceof Duration) return "duration";
-      return data instanceof Size ? "size" : typeText(def.in!);
+      return data instanceof Size ? "size" : formatType(def.in!);
     }
     case "literal":
       return JSON.stringify(def.values![0]);
     case "enum":
-      return Object.values(def.entries!).map(code).join(", ");
+      return Object.values(def.entries!).map(formatInlineJson).join(", ");
     case "array":
       return "list";
     case "record":
       return "object";
     case "object":
       return Object.entries(def.shape!)
-        .map(([name, member]) => `\`{ ${name}: ${typeText(member)} }\``)
+        .map(([name, member]) => `\`{ ${name}: ${formatType(member)} }\``)
         .join(", ");
     case "union":
-      return def.options!.map(typeText).join(" or ");
+      return def.options!.map(formatType).join(" or ");
     default:
       return def.type;
   }
@@ -181,7 +194,7 @@ function typeText(schema: z.ZodType): string {
 export const ENVIRONMENT_PAGE = "docs/reference/environment.md";
 
 export function environmentPage(root: string): string {
-  const rows = environmentRows(schemaComments(root));
+  const rows = environmentRows(readSchemaComments(root));
   const section = ({ path }: FieldRow): string => path.split(/[.[]/)[0];
   const sections = [...new Set(rows.map(section))];
   const single = sections.filter((name) => rows.filter((row) => section(row) === name).length === 1);
@@ -215,6 +228,6 @@ export function environmentPage(root: string): string {
 }
 
 /** Formats a value as inline-code JSON, with spaces at which a table cell can wrap. */
-function code(value: unknown): string {
+function formatInlineJson(value: unknown): string {
   return `\`${JSON.stringify(value).replaceAll(',"', ', "')}\``;
 }

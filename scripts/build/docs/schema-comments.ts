@@ -11,7 +11,7 @@ import type { ObjectExpression, ObjectProperty } from "@babel/types";
  * Field comments of each schema object. The key is the object's sorted field names, which is all that identifies a zod
  * object at run time.
  */
-export type Comments = ReadonlyMap<string, Readonly<Record<string, string>>>;
+export type SchemaComments = ReadonlyMap<string, Readonly<Record<string, string>>>;
 
 export function membersKey(names: readonly string[]): string {
   return [...names].sort().join(" ");
@@ -24,7 +24,10 @@ const SPREAD = "...";
  * Returns the field comments of the object with exactly these fields, or else of an object whose spread could supply
  * the missing ones.
  */
-export function commentsOf(comments: Comments, names: readonly string[]): Readonly<Record<string, string>> {
+export function findFieldComments(
+  comments: SchemaComments,
+  names: readonly string[],
+): Readonly<Record<string, string>> {
   const open = [...comments.keys()].find((key) => {
     const members = key.split(" ");
     return members.includes(SPREAD) && members.every((one) => one === SPREAD || names.includes(one));
@@ -36,7 +39,7 @@ export function commentsOf(comments: Comments, names: readonly string[]): Readon
  * Parses the schema's source files and returns their field comments.
  * @param root the repository's root folder
  */
-export function schemaComments(root: string): Comments {
+export function readSchemaComments(root: string): SchemaComments {
   const files = [
     "environments/schema.ts",
     ...readdirSync(join(root, "environments/schema")).map((file) => `environments/schema/${file}`),
@@ -44,28 +47,35 @@ export function schemaComments(root: string): Comments {
   const found = new Map<string, Record<string, string>>();
   for (const file of files) {
     const text = readFileSync(join(root, file), "utf8");
-    for (const { properties } of objectsBelow(parse(text, { sourceType: "module", plugins: ["typescript"] }).program)) {
+    for (const { properties } of walkObjectExpressions(
+      parse(text, { sourceType: "module", plugins: ["typescript"] }).program,
+    )) {
       const members = properties
         .filter((member) => member.type === "ObjectProperty")
-        .map((member) => ({ name: text.slice(member.key.start!, member.key.end!), comment: commentOf(member) }));
+        .map((member) => ({
+          name: text.slice(member.key.start!, member.key.end!),
+          comment: extractDocComment(member),
+        }));
       const spread = properties.some(({ type }) => type === "SpreadElement") ? [SPREAD] : [];
       const key = membersKey([...members.map(({ name }) => name), ...spread]);
-      const said = members.flatMap(({ name, comment }) => (comment === undefined ? [] : [[name, comment] as const]));
+      const commented = members.flatMap(({ name, comment }) =>
+        comment === undefined ? [] : [[name, comment] as const],
+      );
       // If two objects have the same field names, keep the first that has comments.
-      if (said.length > 0 && !found.has(key)) found.set(key, Object.fromEntries(said));
+      if (commented.length > 0 && !found.has(key)) found.set(key, Object.fromEntries(commented));
     }
   }
   return found;
 }
 
-function* objectsBelow(node: unknown): Generator<ObjectExpression> {
+function* walkObjectExpressions(node: unknown): Generator<ObjectExpression> {
   if (typeof node !== "object" || node === null) return;
   if ("type" in node && node.type === "ObjectExpression") yield node as ObjectExpression;
-  for (const inner of Object.values(node)) yield* objectsBelow(inner);
+  for (const inner of Object.values(node)) yield* walkObjectExpressions(inner);
 }
 
 /** Returns the last JSDoc comment before a member, joined into one line. */
-function commentOf({ leadingComments }: ObjectProperty): string | undefined {
+function extractDocComment({ leadingComments }: ObjectProperty): string | undefined {
   return leadingComments
     ?.findLast(({ type, value }) => type === "CommentBlock" && value.startsWith("*"))
     ?.value.split("\n")

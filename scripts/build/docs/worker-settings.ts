@@ -18,13 +18,13 @@ export interface SettingRow {
   value(env: Environment): string;
 }
 
-const lease = (name: Exclude<keyof Environment["lease"], "fallback">, why: string): SettingRow => ({
+const leaseSettingRow = (name: Exclude<keyof Environment["lease"], "fallback">, why: string): SettingRow => ({
   name: `lease.${name}`,
   where: "environments/",
   why,
   value: (env) => `${env.lease[name]}`,
 });
-const nomad = (
+const nomadSettingRow = (
   name:
     | "minHeartbeatTtl"
     | "heartbeatGrace"
@@ -33,27 +33,34 @@ const nomad = (
     | "rpcConnectionWriteTimeout",
   why: string,
 ): SettingRow => ({ name: `nomad.${name}`, where: "environments/", why, value: (env) => `${env.nomad[name]}` });
-const group = (env: Environment): ApiGroup => renderJob(workerJob(env, UNPINNED_IMAGES)).TaskGroups[0];
-const job = (name: string, why: string, value: (group: ApiGroup, env: Environment) => string): SettingRow => ({
+const workerGroup = (env: Environment): ApiGroup => renderJob(workerJob(env, UNPINNED_IMAGES)).TaskGroups[0];
+const jobSettingRow = (
+  name: string,
+  why: string,
+  value: (group: ApiGroup, env: Environment) => string,
+): SettingRow => ({
   name,
   where: "constructs/jobs/worker.ts",
   why,
-  value: (env) => value(group(env), env),
+  value: (env) => value(workerGroup(env), env),
 });
-const ns = (nanoseconds: number | undefined): string => `${Duration.ms((nanoseconds ?? 0) / 1e6)}`;
+const formatNanoseconds = (nanoseconds: number | undefined): string => `${Duration.ms((nanoseconds ?? 0) / 1e6)}`;
 
-export const SETTINGS: readonly SettingRow[] = [
-  lease("ttl", "Consul's minimum; the other timings derive from it"),
-  lease(
+export const WORKER_SETTING_ROWS: readonly SettingRow[] = [
+  leaseSettingRow("ttl", "Consul's minimum; the other timings derive from it"),
+  leaseSettingRow(
     "lockDelay",
     "blocks the lock after an invalidated session until the old worker is dead; a released lease is free immediately",
   ),
-  lease("renewEvery", "allows several attempts before SIGTERM; also a standby's polling interval"),
-  lease("requestTimeout", "covers all endpoints: the agent first, then a server in parallel if the agent is slow"),
-  lease("terminateAfter", "SIGTERM; longer than any partition that Nomad tolerates"),
-  lease("killAfter", "SIGKILL for the worker and its child processes"),
-  lease("deadAfter", "all of them are confirmed dead"),
-  lease("stopGrace", "grace period of a planned stop; the app exits immediately"),
+  leaseSettingRow("renewEvery", "allows several attempts before SIGTERM; also a standby's polling interval"),
+  leaseSettingRow(
+    "requestTimeout",
+    "covers all endpoints: the agent first, then a server in parallel if the agent is slow",
+  ),
+  leaseSettingRow("terminateAfter", "SIGTERM; longer than any partition that Nomad tolerates"),
+  leaseSettingRow("killAfter", "SIGKILL for the worker and its child processes"),
+  leaseSettingRow("deadAfter", "all of them are confirmed dead"),
+  leaseSettingRow("stopGrace", "grace period of a planned stop; the app exits immediately"),
   {
     name: "lease.fallback",
     where: "environments/",
@@ -72,52 +79,66 @@ export const SETTINGS: readonly SettingRow[] = [
     why: "an agent that leaves invalidates its node's sessions within seconds",
     value: () => "leave_on_terminate false, skip_leave_on_interrupt true",
   },
-  nomad("minHeartbeatTtl", "a heartbeat is due after one to two times this value"),
-  nomad("heartbeatGrace", "time from a missed heartbeat until the node is down; lets a client reach another server"),
-  nomad(
+  nomadSettingRow("minHeartbeatTtl", "a heartbeat is due after one to two times this value"),
+  nomadSettingRow(
+    "heartbeatGrace",
+    "time from a missed heartbeat until the node is down; lets a client reach another server",
+  ),
+  nomadSettingRow(
     "failoverHeartbeatTtl",
     "TTL that a new leader gives every node: above a client's longest retry delay, below the maximum gap",
   ),
-  nomad(
+  nomadSettingRow(
     "rpcKeepAliveInterval",
     "an unresponsive server is detected within this plus the write timeout; Nomad's defaults total 40 s",
   ),
-  nomad("rpcConnectionWriteTimeout", "Raft's leader lease is 0.5 s, so a longer network stall loses the leader anyway"),
-  job(
+  nomadSettingRow(
+    "rpcConnectionWriteTimeout",
+    "Raft's leader lease is 0.5 s, so a longer network stall loses the leader anyway",
+  ),
+  jobSettingRow(
     "restart",
     "the lease makes immediate restarts safe; repeated failures reschedule the worker, or revert a deployment within seconds",
-    ({ RestartPolicy: r }) => `${r.Attempts} in ${ns(r.Interval)}, after ${ns(r.Delay)}, then ${r.Mode}`,
+    ({ RestartPolicy: r }) =>
+      `${r.Attempts} in ${formatNanoseconds(r.Interval)}, after ${formatNanoseconds(r.Delay)}, then ${r.Mode}`,
   ),
-  job(
+  jobSettingRow(
     "reschedule",
     "the worker must return after any fault; 5 s is Nomad's minimum",
-    ({ ReschedulePolicy: r }) => `${r?.Unlimited ? "without limit" : "limited"}, ${r?.DelayFunction}, ${ns(r?.Delay)}`,
+    ({ ReschedulePolicy: r }) =>
+      `${r?.Unlimited ? "without limit" : "limited"}, ${r?.DelayFunction}, ${formatNanoseconds(r?.Delay)}`,
   ),
-  job(
+  jobSettingRow(
     "disconnect",
     "immediate replacement is safe, because the replacement waits for the lease",
     ({ Disconnect: d }) => `replace ${d?.Replace}, ${d?.Reconcile}`,
   ),
-  job(
+  jobSettingRow(
     "migrate",
     "a drain moves the worker immediately; its successor waits for it to exit, and for the lease",
     ({ Migrate: m }) => `${m?.MaxParallel} at a time`,
   ),
-  job("scaling", "Nomad rejects `job scale` and a job with count 2", ({ Scaling: s }) => `${s?.Min} to ${s?.Max}`),
-  job(
+  jobSettingRow(
+    "scaling",
+    "Nomad rejects `job scale` and a job with count 2",
+    ({ Scaling: s }) => `${s?.Min} to ${s?.Max}`,
+  ),
+  jobSettingRow(
     "update",
     "a canary would stay in standby and verify nothing",
     ({ Update: u }) => `canary ${u?.Canary}, auto-revert ${u?.AutoRevert}`,
   ),
-  job(
+  jobSettingRow(
     "shutdown delay",
     "the worker has no callers to drain, and keeps running meanwhile; Nomad warns at 0",
-    ({ ShutdownDelay }) => ns(ShutdownDelay),
+    ({ ShutdownDelay }) => formatNanoseconds(ShutdownDelay),
   ),
-  job("kill timeout", "covers the grace period, the kill and two requests to release the lease", ({ Tasks: [task] }) =>
-    ns(task.KillTimeout),
+  jobSettingRow(
+    "kill timeout",
+    "covers the grace period, the kill and two requests to release the lease",
+    ({ Tasks: [task] }) => formatNanoseconds(task.KillTimeout),
   ),
-  job(
+  jobSettingRow(
     "init",
     "reaps orphans; if the lease program is killed, init exits and the kernel kills the container's processes",
     ({ Tasks: [task] }) => `${task.Config.init}`,

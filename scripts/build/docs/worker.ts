@@ -10,7 +10,7 @@ import type { Environment } from "../../../environments/schema";
 import { INEQUALITIES, marginMs } from "../../../environments/singleton/inequalities";
 import type { MarginId } from "../../drill/analysis-margins";
 import type { BoundId } from "../../drill/result";
-import { SETTINGS } from "./worker-settings";
+import { WORKER_SETTING_ROWS } from "./worker-settings";
 
 export const WORKER_PAGE = "docs/design/worker.md";
 /** The report that `gvfx drill singleton` writes. */
@@ -27,7 +27,7 @@ export const drillMarginsSchema = z.object({ margins: z.record(z.string(), margi
 type Margins = z.infer<typeof drillMarginsSchema>["margins"];
 
 /** Reads the timing margins that the last drill measured. Returns an empty object if there is no report. */
-export function drillMargins(file = DRILL_REPORT): Margins {
+export function readDrillMargins(file = DRILL_REPORT): Margins {
   let text: string;
   try {
     text = readFileSync(file, "utf8");
@@ -41,7 +41,7 @@ export function drillMargins(file = DRILL_REPORT): Margins {
  * The intervals that the drill measures for the timing inequalities: start event, end event, and the limit that
  * applies.
  */
-const INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, string, string]>> = {
+const MEASURED_INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, string, string]>> = {
   "dead-after": ["the last successful renewal is sent", "all processes are confirmed dead", "`lease.deadAfter`"],
   "take-over": [
     "that renewal, or a killed worker's last tick",
@@ -55,19 +55,24 @@ const INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, s
 /** Renders the worker page's tables, keyed by marker name. */
 export function workerTables(environments: readonly Environment[], margins: Margins): Record<string, string> {
   return {
-    promises: table(
+    promises: formatMarkdownTable(
       ["id", "interval", "limit", "longest measured"],
-      PROMISES.map(({ id, what, most }) => [`\`${id}\``, what, `${most}`, measured(margins[id])]),
+      PROMISES.map(({ id, what, most }) => [`\`${id}\``, what, `${most}`, formatMeasurement(margins[id])]),
     ),
-    margins: table(
+    margins: formatMarkdownTable(
       ["id", "from", "until", "compared with", "longest measured"],
-      Object.entries(INTERVALS).map(([id, cells]) => [`\`${id}\``, ...cells, measured(margins[id])]),
+      Object.entries(MEASURED_INTERVALS).map(([id, cells]) => [`\`${id}\``, ...cells, formatMeasurement(margins[id])]),
     ),
-    settings: table(
+    settings: formatMarkdownTable(
       ["setting", ...environments.map(({ name }) => name), "where", "why"],
-      SETTINGS.map((row) => [row.name, ...environments.map((env) => row.value(env)), `\`${row.where}\``, row.why]),
+      WORKER_SETTING_ROWS.map((row) => [
+        row.name,
+        ...environments.map((env) => row.value(env)),
+        `\`${row.where}\``,
+        row.why,
+      ]),
     ),
-    inequalities: table(
+    inequalities: formatMarkdownTable(
       ["id", "inequality", ...environments.map(({ name }) => `${name}: margin`), "minimum margin", "why", "source"],
       INEQUALITIES.map((inequality) => [
         `\`${inequality.id}\` (${inequality.kind})`,
@@ -85,13 +90,13 @@ export function workerTables(environments: readonly Environment[], margins: Marg
 
 const formatSeconds = (ms: number): string => `${Math.round(ms) / 1_000} s`;
 
-function measured(margin: Margins[string] | undefined): string {
+function formatMeasurement(margin: Margins[string] | undefined): string {
   if (!margin) return "not measured yet";
   const { measuredMs, of, samples } = margin;
   return `${formatSeconds(measuredMs)} against ${typeof of === "number" ? formatSeconds(of) : of} (${samples} sample${samples === 1 ? "" : "s"})`;
 }
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+function formatMarkdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
   return [line(head), line(head.map(() => "---")), ...rows.map(line)].join("\n");
@@ -101,7 +106,11 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
  * Returns the page with the text between each table's markers replaced.
  * @throws Error if the page lacks the markers of a table
  */
-export function withTables(page: string, tables: Readonly<Record<string, string>>, file = WORKER_PAGE): string {
+export function replaceMarkedTables(
+  page: string,
+  tables: Readonly<Record<string, string>>,
+  file = WORKER_PAGE,
+): string {
   return Object.entries(tables).reduce((text, [name, rows]) => {
     const [begin, end] = [`<!-- ${name}: made by npm run docs -->`, `<!-- end of ${name} -->`];
     const [from, to] = [text.indexOf(begin), text.indexOf(end)];
@@ -115,5 +124,8 @@ export function withTables(page: string, tables: Readonly<Record<string, string>
 
 /** @param example the environment whose values the tables show. The lab uses the same values. */
 export function workerPage(example: Environment): string {
-  return withTables(readFileSync(WORKER_PAGE, "utf8"), workerTables([{ ...example, name: "example" }], drillMargins()));
+  return replaceMarkedTables(
+    readFileSync(WORKER_PAGE, "utf8"),
+    workerTables([{ ...example, name: "example" }], readDrillMargins()),
+  );
 }

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/runtime-bundle.cjs";
 import { chartLibraryFiles } from "../../../constructs/metrics/dashboard-files";
-import { SOURCES } from "../../../environments/place";
+import { SOURCE_ROOT } from "../../../environments/source-root";
 import type { FileReferences } from "./job";
 import { quote } from "./syntax";
 
@@ -14,7 +14,7 @@ const fileCall = (path: string): string => `file(${quote(relative(process.cwd(),
 export function collectFileReferences(out: string): FileReferences {
   const references = new Map(Object.values(chartLibraryFiles()).map(referenceAsset));
   for (const name of Object.keys(BUNDLES) as BundleName[]) {
-    const { text, file } = loadBundle(SOURCES, name);
+    const { text, file } = loadBundle(SOURCE_ROOT, name);
     const path = file ?? join(out, BUNDLES[name].output);
     if (!file) writeFileSync(path, text);
     references.set(text, fileCall(path));

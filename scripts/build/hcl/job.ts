@@ -1,7 +1,7 @@
 /** Converts a job from Nomad's API form to a job specification in HCL. */
 import type { ApiConstraint, ApiGroup, ApiJob, ApiPort, ApiService, ApiTask } from "../../../constructs/nomad/api";
 import { Duration } from "../../../contracts/units";
-import { formatBlock, formatComment, formatMap, formatText, formatValue, quote, type Item } from "./syntax";
+import { formatBlock, formatComment, formatMap, formatText, formatValue, quote, type BodyItem } from "./syntax";
 
 /** Maps the text of a template to the HCL expression that reads it from a file. */
 export type FileReferences = ReadonlyMap<string, string>;
@@ -12,24 +12,25 @@ interface Context {
   readonly files: FileReferences;
 }
 
-type Converter<T> = (value: T, context: Context) => Item[];
+type Converter<T> = (value: T, context: Context) => BodyItem[];
 
 /** Marks a field that is its block's label. */
 const LABEL = Symbol("label");
 
 /** Maps every field of a Nomad API type to its HCL form, in output order. A string is the name of a plain attribute. */
-type Fields<T> = { readonly [K in keyof T]-?: string | typeof LABEL | Converter<NonNullable<T[K]>> };
+type FieldMapping<T> = { readonly [K in keyof T]-?: string | typeof LABEL | Converter<NonNullable<T[K]>> };
 
-function unsupported(path: string): never {
+function throwUnsupportedField(path: string): never {
   throw new Error(
     `${path} has no HCL form\nThe job file would differ from the job that Terraform submits.\nFix: add it to scripts/build/hcl/job.ts`,
   );
 }
 
-function convertBlock<T extends object>(type: string, fields: Fields<T>, object: T, context: Context): string[] {
-  for (const key of Object.keys(object)) if (!Object.hasOwn(fields, key)) unsupported(`${context.path}.${key}`);
+function convertBlock<T extends object>(type: string, fields: FieldMapping<T>, object: T, context: Context): string[] {
+  for (const key of Object.keys(object))
+    if (!Object.hasOwn(fields, key)) throwUnsupportedField(`${context.path}.${key}`);
   const labels = new Set<string>();
-  const items: Item[] = [];
+  const items: BodyItem[] = [];
   for (const key of Object.keys(fields) as (keyof T & string)[]) {
     const field = fields[key] as string | typeof LABEL | Converter<unknown>;
     const value = object[key];
@@ -38,120 +39,132 @@ function convertBlock<T extends object>(type: string, fields: Fields<T>, object:
     else if (typeof field === "string") items.push({ name: field, expression: formatValue(value) });
     else items.push(...field(value, { ...context, path: `${context.path}.${key}` }));
   }
-  if (labels.size > 1) unsupported(`The second name of ${context.path}`);
+  if (labels.size > 1) throwUnsupportedField(`The second name of ${context.path}`);
   return formatBlock([type, ...labels].join(" "), items);
 }
 
-function block<T extends object>(type: string, fields: NoInfer<Fields<T>>): Converter<T> {
+function blockConverter<T extends object>(type: string, fields: NoInfer<FieldMapping<T>>): Converter<T> {
   return (object, context) => [{ lines: convertBlock(type, fields, object, context) }];
 }
 
-function blocks<T extends object>(
+function repeatedBlockConverter<T extends object>(
   type: string,
-  fields: NoInfer<Fields<T>>,
+  fields: NoInfer<FieldMapping<T>>,
 ): Converter<readonly T[] | Readonly<Record<string, T>>> {
-  return (objects, context) => Object.values(objects).flatMap((object) => block<T>(type, fields)(object, context));
+  return (objects, context) =>
+    Object.values(objects).flatMap((object) => blockConverter<T>(type, fields)(object, context));
 }
 
-function duration(name: string): Converter<number> {
+function durationConverter(name: string): Converter<number> {
   return (nanoseconds) => [{ name, expression: quote(Duration.ms(nanoseconds / 1e6).toString()) }];
 }
 
-function map(name: string): Converter<object> {
+function mapConverter(name: string): Converter<object> {
   return (entries) => [formatMap(name, entries)];
 }
 
-const CONSTRAINT: Fields<ApiConstraint> = { LTarget: "attribute", Operand: "operator", RTarget: "value" };
-const PORT: Fields<ApiPort> = { Label: LABEL, Value: "static", To: "to", HostNetwork: "host_network" };
+const CONSTRAINT_FIELDS: FieldMapping<ApiConstraint> = { LTarget: "attribute", Operand: "operator", RTarget: "value" };
+const PORT_FIELDS: FieldMapping<ApiPort> = { Label: LABEL, Value: "static", To: "to", HostNetwork: "host_network" };
 
-const SERVICE: Fields<ApiService> = {
+const SERVICE_FIELDS: FieldMapping<ApiService> = {
   Name: "name",
   Provider: "provider",
   PortLabel: "port",
   Tags: "tags",
-  Checks: blocks("check", {
+  Checks: repeatedBlockConverter("check", {
     Name: "name",
     Type: "type",
     Path: "path",
     PortLabel: "port",
-    Interval: duration("interval"),
-    Timeout: duration("timeout"),
-    CheckRestart: block("check_restart", { Limit: "limit", Grace: duration("grace") }),
+    Interval: durationConverter("interval"),
+    Timeout: durationConverter("timeout"),
+    CheckRestart: blockConverter("check_restart", { Limit: "limit", Grace: durationConverter("grace") }),
   }),
 };
 
-const TASK: Fields<ApiTask> = {
+const TASK_FIELDS: FieldMapping<ApiTask> = {
   Name: LABEL,
   Driver: "driver",
   User: "user",
   KillSignal: "kill_signal",
-  KillTimeout: duration("kill_timeout"),
-  Lifecycle: block("lifecycle", { Hook: "hook", Sidecar: "sidecar" }),
-  Config: map("config"),
-  Env: map("env"),
-  Resources: block("resources", { CPU: "cpu", MemoryMB: "memory", MemoryMaxMB: "memory_max" }),
-  VolumeMounts: blocks("volume_mount", { Volume: "volume", Destination: "destination", ReadOnly: "read_only" }),
-  LogConfig: block("logs", { MaxFiles: "max_files", MaxFileSizeMB: "max_file_size" }),
-  Identity: block("identity", { Name: "name", Env: "env", File: "file" }),
-  Consul: block("consul", {}),
-  Vault: block("vault", { Role: "role", ChangeMode: "change_mode", Env: "env", DisableFile: "disable_file" }),
-  Templates: blocks("template", {
+  KillTimeout: durationConverter("kill_timeout"),
+  Lifecycle: blockConverter("lifecycle", { Hook: "hook", Sidecar: "sidecar" }),
+  Config: mapConverter("config"),
+  Env: mapConverter("env"),
+  Resources: blockConverter("resources", { CPU: "cpu", MemoryMB: "memory", MemoryMaxMB: "memory_max" }),
+  VolumeMounts: repeatedBlockConverter("volume_mount", {
+    Volume: "volume",
+    Destination: "destination",
+    ReadOnly: "read_only",
+  }),
+  LogConfig: blockConverter("logs", { MaxFiles: "max_files", MaxFileSizeMB: "max_file_size" }),
+  Identity: blockConverter("identity", { Name: "name", Env: "env", File: "file" }),
+  Consul: blockConverter("consul", {}),
+  Vault: blockConverter("vault", { Role: "role", ChangeMode: "change_mode", Env: "env", DisableFile: "disable_file" }),
+  Templates: repeatedBlockConverter("template", {
     DestPath: "destination",
     EmbeddedTmpl: (text, { files }) => [{ name: "data", expression: files.get(text) ?? formatText(text) }],
     Envvars: "env",
     Perms: "perms",
     ChangeMode: "change_mode",
     ErrMissingKey: "error_on_missing_key",
-    Wait: block("wait", { Min: duration("min"), Max: duration("max") }),
+    Wait: blockConverter("wait", { Min: durationConverter("min"), Max: durationConverter("max") }),
   }),
 };
 
-const MIGRATE: Fields<NonNullable<ApiGroup["Migrate"]>> = {
+const MIGRATE_FIELDS: FieldMapping<NonNullable<ApiGroup["Migrate"]>> = {
   MaxParallel: "max_parallel",
   HealthCheck: "health_check",
-  MinHealthyTime: duration("min_healthy_time"),
-  HealthyDeadline: duration("healthy_deadline"),
+  MinHealthyTime: durationConverter("min_healthy_time"),
+  HealthyDeadline: durationConverter("healthy_deadline"),
 };
 
-const GROUP: Fields<ApiGroup> = {
+const GROUP_FIELDS: FieldMapping<ApiGroup> = {
   Name: LABEL,
   Count: "count",
-  ShutdownDelay: duration("shutdown_delay"),
-  Constraints: blocks("constraint", CONSTRAINT),
-  Affinities: blocks("affinity", { ...CONSTRAINT, Weight: "weight" }),
-  Spreads: blocks("spread", { Attribute: "attribute", Weight: "weight" }),
-  Scaling: block("scaling", { Enabled: "enabled", Min: "min", Max: "max" }),
-  Update: block("update", {
-    ...MIGRATE,
-    ProgressDeadline: duration("progress_deadline"),
+  ShutdownDelay: durationConverter("shutdown_delay"),
+  Constraints: repeatedBlockConverter("constraint", CONSTRAINT_FIELDS),
+  Affinities: repeatedBlockConverter("affinity", { ...CONSTRAINT_FIELDS, Weight: "weight" }),
+  Spreads: repeatedBlockConverter("spread", { Attribute: "attribute", Weight: "weight" }),
+  Scaling: blockConverter("scaling", { Enabled: "enabled", Min: "min", Max: "max" }),
+  Update: blockConverter("update", {
+    ...MIGRATE_FIELDS,
+    ProgressDeadline: durationConverter("progress_deadline"),
     Canary: "canary",
     AutoPromote: "auto_promote",
     AutoRevert: "auto_revert",
   }),
-  Migrate: block("migrate", MIGRATE),
-  RestartPolicy: block("restart", {
+  Migrate: blockConverter("migrate", MIGRATE_FIELDS),
+  RestartPolicy: blockConverter("restart", {
     Attempts: "attempts",
-    Interval: duration("interval"),
-    Delay: duration("delay"),
+    Interval: durationConverter("interval"),
+    Delay: durationConverter("delay"),
     Mode: "mode",
   }),
-  ReschedulePolicy: block("reschedule", {
+  ReschedulePolicy: blockConverter("reschedule", {
     Unlimited: "unlimited",
     Attempts: "attempts",
-    Interval: duration("interval"),
-    Delay: duration("delay"),
+    Interval: durationConverter("interval"),
+    Delay: durationConverter("delay"),
     DelayFunction: "delay_function",
-    MaxDelay: duration("max_delay"),
+    MaxDelay: durationConverter("max_delay"),
   }),
-  Disconnect: block("disconnect", { Replace: "replace", Reconcile: "reconcile", LostAfter: duration("lost_after") }),
-  EphemeralDisk: block("ephemeral_disk", { SizeMB: "size", Sticky: "sticky", Migrate: "migrate" }),
-  Volumes: blocks("volume", { Name: LABEL, Type: "type", Source: "source", ReadOnly: "read_only" }),
-  Networks: blocks("network", { ReservedPorts: blocks("port", PORT), DynamicPorts: blocks("port", PORT) }),
-  Services: blocks("service", SERVICE),
-  Tasks: blocks("task", TASK),
+  Disconnect: blockConverter("disconnect", {
+    Replace: "replace",
+    Reconcile: "reconcile",
+    LostAfter: durationConverter("lost_after"),
+  }),
+  EphemeralDisk: blockConverter("ephemeral_disk", { SizeMB: "size", Sticky: "sticky", Migrate: "migrate" }),
+  Volumes: repeatedBlockConverter("volume", { Name: LABEL, Type: "type", Source: "source", ReadOnly: "read_only" }),
+  Networks: repeatedBlockConverter("network", {
+    ReservedPorts: repeatedBlockConverter("port", PORT_FIELDS),
+    DynamicPorts: repeatedBlockConverter("port", PORT_FIELDS),
+  }),
+  Services: repeatedBlockConverter("service", SERVICE_FIELDS),
+  Tasks: repeatedBlockConverter("task", TASK_FIELDS),
 };
 
-const JOB: Fields<ApiJob> = {
+const JOB_FIELDS: FieldMapping<ApiJob> = {
   ID: LABEL,
   Name: LABEL,
   Type: "type",
@@ -159,16 +172,16 @@ const JOB: Fields<ApiJob> = {
   Namespace: "namespace",
   Datacenters: "datacenters",
   Priority: "priority",
-  Meta: map("meta"),
-  Periodic: block("periodic", {
+  Meta: mapConverter("meta"),
+  Periodic: blockConverter("periodic", {
     Enabled: "enabled",
     Specs: "crons",
     // HCL has no attribute for SpecType: `crons` implies it.
-    SpecType: (type, { path }) => (type === "cron" ? [] : unsupported(path)),
+    SpecType: (type, { path }) => (type === "cron" ? [] : throwUnsupportedField(path)),
     TimeZone: "time_zone",
     ProhibitOverlap: "prohibit_overlap",
   }),
-  TaskGroups: blocks("group", GROUP),
+  TaskGroups: repeatedBlockConverter("group", GROUP_FIELDS),
 };
 
 export function renderJobHcl(job: ApiJob, files: FileReferences = new Map()): string {
@@ -176,7 +189,7 @@ export function renderJobHcl(job: ApiJob, files: FileReferences = new Map()): st
     "# Generated by `npm run render`. Do not edit: see docs/reference/job-files.md.",
     "",
     ...formatComment(job.Meta.rationale),
-    ...convertBlock("job", JOB, job, { path: job.ID, files }),
+    ...convertBlock("job", JOB_FIELDS, job, { path: job.ID, files }),
     "",
   ].join("\n");
 }

@@ -1,7 +1,7 @@
 /** Writes HCL in the layout of `nomad fmt`. */
 
 /** An attribute, or the lines of a block. */
-export type Item = { readonly name: string; readonly expression: string } | { readonly lines: readonly string[] };
+export type BodyItem = { readonly name: string; readonly expression: string } | { readonly lines: readonly string[] };
 
 const WIDTH = 100;
 const INDENT = "  ";
@@ -11,7 +11,7 @@ const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\
 const indent = (line: string): string => (line.trim() === "" ? line : INDENT + line);
 
 /** Formats a block's body: single-line attributes first, aligned, then the other items, separated by blank lines. */
-function formatBody(items: readonly Item[]): string[] {
+function formatBody(items: readonly BodyItem[]): string[] {
   const attributes = items.filter((item) => "name" in item);
   const short = attributes.filter(({ expression }) => !expression.includes("\n"));
   const long = attributes.filter((attribute) => !short.includes(attribute));
@@ -27,7 +27,7 @@ function formatBody(items: readonly Item[]): string[] {
     .slice(1);
 }
 
-export function formatBlock(header: string, items: readonly Item[]): string[] {
+export function formatBlock(header: string, items: readonly BodyItem[]): string[] {
   return items.length === 0 ? [`${header} {}`] : [`${header} {`, ...formatBody(items), "}"];
 }
 
@@ -35,7 +35,7 @@ export function formatBlock(header: string, items: readonly Item[]): string[] {
  * Formats a map as a block with sorted keys. Uses an object instead if a key needs quotes, which a block does not
  * allow.
  */
-export function formatMap(name: string, map: object): Item {
+export function formatMap(name: string, map: object): BodyItem {
   const items = Object.entries(map)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => ({ name, expression: formatValue(value) }));

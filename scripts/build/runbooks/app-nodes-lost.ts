@@ -3,9 +3,15 @@ import { JOBS, jobsOf, servicesOf, SYSTEM_JOBS } from "../../../contracts/servic
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { DATA_JOBS } from "../../data/restore/jobs";
 import { APP_JOBS } from "../../data/restore/types";
-import { firstDeployCredentials, restoreFromS3, resumeTrading, keepWorkerStopped, verifyRecovery } from "./recovery";
+import {
+  firstDeployCredentialsInstruction,
+  restoreFromS3Step,
+  resumeTradingStep,
+  keepWorkerStoppedInstruction,
+  verifyRecoveryStep,
+} from "./recovery";
 import type { Runbook } from "./runbook";
-import { code } from "./shell";
+import { inlineCode } from "./shell";
 
 /**
  * Lists the service jobs that a restore does not redeploy. They keep the deployment that Nomad started on the blank
@@ -16,7 +22,7 @@ function listUnrestoredJobs(env: Environment): string[] {
   return jobsOf(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));
 }
 
-export function appNodesLost(env: Environment, gvfx: string): Runbook {
+export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
   const { name, volumesRoot } = nodeWithoutData(env);
   return {
     name: "app-nodes-lost",
@@ -35,8 +41,8 @@ export function appNodesLost(env: Environment, gvfx: string): Runbook {
         actions: [
           "Power both app nodes off permanently.",
           "[Recover the quorum](quorum-loss.md#3-one-server-is-left-make-it-the-only-voter) on the witness, Consul's first if its servers ran on the nodes.",
-          firstDeployCredentials(gvfx),
-          `${keepWorkerStopped(env)} Do this before a new machine joins: Nomad places the worker immediately.`,
+          firstDeployCredentialsInstruction(gvfx),
+          `${keepWorkerStoppedInstruction(env)} Do this before a new machine joins: Nomad places the worker immediately.`,
         ],
         proves: "Nomad and Consul respond",
         normal: "no required secret is missing",
@@ -50,30 +56,30 @@ export function appNodesLost(env: Environment, gvfx: string): Runbook {
             "If data-plane was last deployed with `dataPlane.initializeEmptyVolumes`, " +
             `unset it, and stop ${JOBS.postgres} and ${JOBS.objectstore} in Nomad now, or they would initialize the empty disks.`,
           "[Remove both nodes, and prepare their replacements](node-loss.md#4-the-node-returns-or-is-replaced), copying the files from the witness.",
-          `Install both in one deploy: ${code(`${gvfx} deploy foundation`)}.`,
-          `Accept a new local repository, on ${name} as root: ${code(`touch ${volumesRoot}/${JOBS.backup}/accept-repository`)}.`,
+          `Install both in one deploy: ${inlineCode(`${gvfx} deploy foundation`)}.`,
+          `Accept a new local repository, on ${name} as root: ${inlineCode(`touch ${volumesRoot}/${JOBS.backup}/accept-repository`)}.`,
         ],
         proves: "the new machines reach S3",
         normal: "a list of recovery points",
         look: [`${gvfx} data backups --from s3`],
         otherwise: ["If S3 has an IP allowlist, add the new machines."],
       },
-      restoreFromS3(env, gvfx),
+      restoreFromS3Step(env, gvfx),
       {
         title: "start the app without its worker",
         actions: [
-          `Finish the restore, which halts trading: ${code(`${gvfx} data restore --start`)}.`,
+          `Finish the restore, which halts trading: ${inlineCode(`${gvfx} data restore --start`)}.`,
           "Jobs that Nomad started on the blank machines can miss their healthy deadline during the image pulls, or wait for a lost node. " +
-            `A deploy fixes neither, so remove them, in the second shell: ${code(`nomad job stop -purge -detach ${listUnrestoredJobs(env).join(" ")}`)}.`,
-          `Deploy them again, and reschedule the jobs pinned to the old machines: ${code(`${gvfx} deploy app cutover`)}.`,
+            `A deploy fixes neither, so remove them, in the second shell: ${inlineCode(`nomad job stop -purge -detach ${listUnrestoredJobs(env).join(" ")}`)}.`,
+          `Deploy them again, and reschedule the jobs pinned to the old machines: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
         ],
         proves: "the app has started",
         normal: "no failed deployment",
         look: [`${gvfx} why`],
         otherwise: ["Fix the cause that it names, then remove and deploy that job again."],
       },
-      resumeTrading(gvfx),
+      resumeTradingStep(gvfx),
     ],
-    verification: [verifyRecovery(gvfx)],
+    verification: [verifyRecoveryStep(gvfx)],
   };
 }

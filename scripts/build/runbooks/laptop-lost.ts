@@ -1,10 +1,10 @@
 /** Runbook for the loss of the machine that stores the Terraform states. */
 import type { Environment } from "../../../environments/schema";
-import { createNewKit, KIT_NOTE, restoreKitFiles } from "./recovery";
+import { createNewKitInstruction, KIT_NOTE, restoreKitFilesStep } from "./recovery";
 import type { Runbook } from "./runbook";
-import { code } from "./shell";
+import { inlineCode } from "./shell";
 
-export function laptopLost(env: Environment, gvfx: string): Runbook {
+export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
   return {
     name: "laptop-lost",
     title: "The laptop is lost",
@@ -19,14 +19,14 @@ export function laptopLost(env: Environment, gvfx: string): Runbook {
         "Tailscale, an SSH key that the nodes accept, and the tokens of Consul, Vault and the providers.",
     ],
     action: [
-      restoreKitFiles(gvfx),
+      restoreKitFilesStep(gvfx),
       {
         title: "compare the states with the cluster",
         proves: "the kit's tokens work, and its states are current",
         normal: "a healthy platform, a current kit, and no change in any stack",
         look: [`${gvfx} status`, `${gvfx} diff`],
         otherwise: [
-          `If only jobs differ, the kit predates their last deploy. With the newest commit checked out: ${code(`${gvfx} deploy`)}.`,
+          `If only jobs differ, the kit predates their last deploy. With the newest commit checked out: ${inlineCode(`${gvfx} deploy`)}.`,
           "**If foundation would create a CA or a gossip key, or Nomad rejects the management token, do not deploy:** they were rotated after the kit was created. " +
             "Find a later kit. Without one, take a backup and [rebuild the cluster](total-loss.md) on reinstalled machines.",
         ],
@@ -35,9 +35,9 @@ export function laptopLost(env: Environment, gvfx: string): Runbook {
         title: "if the laptop may be stolen, rotate its keys",
         actions: [
           "Remove its device from the tailnet and its SSH key from every machine. Revoke its tokens at Consul, Vault, Tailscale, Vultr and the registry.",
-          `Rotate the keys in the states: ${code(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
+          `Rotate the keys in the states: ${inlineCode(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
           "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. [Rotate them](../guides/secrets.md#rotation), the exchange's keys first.",
-          createNewKit(gvfx),
+          createNewKitInstruction(gvfx),
         ],
         proves: "the platform works with the new keys",
         normal: "a healthy platform",

@@ -1,11 +1,11 @@
 /** Runbook for the loss of one node: what recovers automatically, and what the operator must do. */
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
-import { code, credentials } from "./shell";
+import { inlineCode, credentialSetupParagraphs } from "./shell";
 
-const PURGE = `${code("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${code("nomad node status -verbose")} shows the ID.`;
+const PURGE_NODE_INSTRUCTION = `${inlineCode("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${inlineCode("nomad node status -verbose")} shows the ID.`;
 
-export function nodeLoss(env: Environment, gvfx: string): Runbook {
+export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
   const { dataPlane, witness, consul, vault } = env;
   const files = [...new Set([consul.gossipKeyFile, consul.caFile, vault?.caFile ?? []].flat())].filter(Boolean);
   return {
@@ -22,7 +22,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
       "**Do not restart another node, or its Consul server, until this one is back:** one more loss [costs the quorum](quorum-loss.md).",
     ],
     check: [
-      ...credentials(env, gvfx),
+      ...credentialSetupParagraphs(env, gvfx),
       {
         title: "find the lost node",
         proves: "only one node is lost",
@@ -41,10 +41,10 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
           "after the [failover time](../design/worker.md#failover-times), a worker on the remaining app node holds the lease. None starts while the data node is down",
         look: [`${gvfx} lease status`],
         otherwise: [
-          `Find out why it did not start: ${code(`${gvfx} why gvfx-worker`)}.`,
+          `Find out why it did not start: ${inlineCode(`${gvfx} why gvfx-worker`)}.`,
           "A worker on an unreachable node [stops itself](../design/worker.md) before its lease expires.",
           "If the node was lost during a drain or deploy, the new allocation can stay `pending` for a day, waiting for the old one to stop. " +
-            `Remove the disconnected node, which rejoins when it returns: ${PURGE}`,
+            `Remove the disconnected node, which rejoins when it returns: ${PURGE_NODE_INSTRUCTION}`,
         ],
       },
       {
@@ -52,7 +52,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         proves: "the remaining replicas serve fresh data",
         normal: `new rows arrive, and only requests to the lost node fail. Without ${dataPlane.node}, all data reads fail`,
         look: [`${gvfx} smoke`],
-        otherwise: [`List the failed deployments: ${code(`${gvfx} why`)}.`],
+        otherwise: [`List the failed deployments: ${inlineCode(`${gvfx} why`)}.`],
       },
     ],
     action: [
@@ -61,7 +61,7 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         actions: [
           "Restart the machine if you can, and skip the rest of this list: it rejoins automatically.",
           `If ${dataPlane.node} is permanently lost, [restore its data](data-node-lost.md) first.`,
-          `Power the old machine off. Remove an app node from Nomad, so that no job waits for it: ${PURGE}`,
+          `Power the old machine off. Remove an app node from Nomad, so that no job waits for it: ${PURGE_NODE_INSTRUCTION}`,
           `Prepare a machine with Docker, your SSH key, and the old one's tailnet name and address. Copy ${files.join(", ")} from another node. ` +
             "For a witness that foundation created at Vultr, only delete its instance: the deploy recreates it. " +
             "If the node ran [your own Consul](../guides/existing-consul.md) server or agent, remove the old member (`consul force-leave -prune NAME`, with `operator:write`), " +
@@ -69,14 +69,16 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
           "In the environment file, set `ssh.hostKey` to the new machine's key. " +
             "**Do not reuse the old host key:** foundation recognizes a new machine by it. " +
             "If `nomad.address` names the lost node, point it at the other app node.",
-          `Install the node: ${code(`${gvfx} deploy foundation`)}.`,
+          `Install the node: ${inlineCode(`${gvfx} deploy foundation`)}.`,
           "If the lost node held the backups, every backup fails until you accept a new repository. " +
-            `On the new node as root: ${code(`touch ${nodeWithoutData(env).volumesRoot}/gvfx-backup/accept-repository`)}.`,
+            `On the new node as root: ${inlineCode(`touch ${nodeWithoutData(env).volumesRoot}/gvfx-backup/accept-repository`)}.`,
         ],
         proves: "the node has joined",
         normal: "three Nomad servers and two app nodes",
         look: ["nomad node status", "nomad server members", `${gvfx} status`],
-        otherwise: [`Read its logs, on the node as root: ${code("journalctl -u nomad -u consul -n 50 --no-pager")}.`],
+        otherwise: [
+          `Read its logs, on the node as root: ${inlineCode("journalctl -u nomad -u consul -n 50 --no-pager")}.`,
+        ],
       },
     ],
     verification: [
@@ -86,11 +88,11 @@ export function nodeLoss(env: Environment, gvfx: string): Runbook {
         normal: "no failed deployment, one worker, fresh data, a recent backup, and no pending change",
         look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} smoke`, `${gvfx} data backups`, `${gvfx} diff app`],
         otherwise: [
-          `If the newest backup predates the loss, take one: ${code("nomad job periodic force gvfx-backup")}.`,
+          `If the newest backup predates the loss, take one: ${inlineCode("nomad job periodic force gvfx-backup")}.`,
           ...(env.metrics
             ? [
                 `Metrics stay on the data node once they run there. To move them, discarding their history: ` +
-                  `${code("nomad job stop -purge gvfx-metrics")}, then ${code(`${gvfx} deploy app`)}.`,
+                  `${inlineCode("nomad job stop -purge gvfx-metrics")}, then ${inlineCode(`${gvfx} deploy app`)}.`,
               ]
             : []),
         ],

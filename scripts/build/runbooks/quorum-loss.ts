@@ -2,20 +2,20 @@
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
-import { code, credentials, sshTo } from "./shell";
+import { inlineCode, credentialSetupParagraphs, sshCommandForServer } from "./shell";
 
 /**
  * Returns the shell command that writes a single-voter peers.json. Nomad and Consul use the same format.
  * @param folder the directory that contains the server's node-id and raft/
  */
-function writePeers(folder: string, port: number): string {
+function writePeersCommand(folder: string, port: number): string {
   return (
     `printf '[{"id": "%s", "address": "ADDRESS:${port}", "non_voter": false}]' ` +
     `"$(cat ${folder}/node-id)" >${folder}/raft/peers.json`
   );
 }
 
-export function quorumLoss(env: Environment, gvfx: string): Runbook {
+export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
   const servers = [...env.nodes, env.witness];
   return {
     name: "quorum-loss",
@@ -29,12 +29,12 @@ export function quorumLoss(env: Environment, gvfx: string): Runbook {
       "Never delete the last server's data directory: without Vault, it holds the secrets.",
     ],
     check: [
-      ...credentials(env, gvfx),
+      ...credentialSetupParagraphs(env, gvfx),
       {
         title: "find the servers that are down",
         proves: "the servers are down, not just unreachable",
         normal: 'at most one prints "active"',
-        look: servers.map(({ name }) => `${sshTo(env, name)} systemctl is-active nomad`),
+        look: servers.map(({ name }) => `${sshCommandForServer(env, name)} systemctl is-active nomad`),
         otherwise: ["Fix the network between the servers."],
       },
     ],
@@ -43,9 +43,9 @@ export function quorumLoss(env: Environment, gvfx: string): Runbook {
         title: "restart the servers",
         actions: [
           "Power on any machine that does not respond.",
-          `Start Nomad, on that machine as root: ${code("systemctl start nomad")}. ` +
-            `If it exits again: ${code("journalctl -u nomad -n 50 --no-pager")}.`,
-          `If the machine runs a Consul server, check that too: ${code("systemctl is-active consul")}.`,
+          `Start Nomad, on that machine as root: ${inlineCode("systemctl start nomad")}. ` +
+            `If it exits again: ${inlineCode("journalctl -u nomad -n 50 --no-pager")}.`,
+          `If the machine runs a Consul server, check that too: ${inlineCode("systemctl is-active consul")}.`,
         ],
         proves: "two of three servers run",
         normal: "a leader within seconds. Continue with step 4",
@@ -60,10 +60,10 @@ export function quorumLoss(env: Environment, gvfx: string): Runbook {
         actions: [
           "Power the other two off, or they could form a second cluster. " +
             "If they were Consul servers, make the survivor Consul's only voter first. As root, with Consul's data_dir for DATA_DIR and the node's tailnet address for ADDRESS: " +
-            `${code("systemctl stop consul")}, ${code(writePeers("DATA_DIR", CLUSTER_PORTS.consulRpc))}, ${code("chown consul DATA_DIR/raft/peers.json")}, ${code("systemctl start consul")}. ` +
-            `The survivor may lack the last writes: check the worker's owner with ${code("consul kv get -recurse " + env.nomad.namespace + "/")}.`,
+            `${inlineCode("systemctl stop consul")}, ${inlineCode(writePeersCommand("DATA_DIR", CLUSTER_PORTS.consulRpc))}, ${inlineCode("chown consul DATA_DIR/raft/peers.json")}, ${inlineCode("systemctl start consul")}. ` +
+            `The survivor may lack the last writes: check the worker's owner with ${inlineCode("consul kv get -recurse " + env.nomad.namespace + "/")}.`,
           `On the survivor as root, with its tailnet address for ADDRESS: ` +
-            `${code("systemctl stop nomad")}, ${code(writePeers(`${env.nomad.dataDir}/server`, CLUSTER_PORTS.nomadRpc))}, ${code("systemctl start nomad")}.`,
+            `${inlineCode("systemctl stop nomad")}, ${inlineCode(writePeersCommand(`${env.nomad.dataDir}/server`, CLUSTER_PORTS.nomadRpc))}, ${inlineCode("systemctl start nomad")}.`,
           "Point `NOMAD_ADDR` and `nomad.address` at the survivor, and `CONSUL_HTTP_ADDR` and `consul.address` if they name a lost machine.",
           "If the survivor is the witness, continue with [app-nodes-lost.md](app-nodes-lost.md). " +
             "Otherwise, once it leads, [replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy, which waits for three servers.",
@@ -81,7 +81,7 @@ export function quorumLoss(env: Environment, gvfx: string): Runbook {
         normal: "a failure tolerance of 1, no failed deployment, one worker",
         look: ["nomad operator autopilot health", `${gvfx} why`, `${gvfx} lease status`, `${gvfx} status`],
         otherwise: [
-          `If a cutover was running, ${code(`${gvfx} cutover status`)} shows where it stopped. Repeat its command to resume.`,
+          `If a cutover was running, ${inlineCode(`${gvfx} cutover status`)} shows where it stopped. Repeat its command to resume.`,
         ],
       },
     ],

@@ -2,7 +2,7 @@
 import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
 import type { RunbookStep } from "./runbook";
-import { code } from "./shell";
+import { inlineCode } from "./shell";
 
 export const KIT_NOTE =
   "KIT is the newest [recovery kit](../guides/recovery-kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
@@ -11,25 +11,25 @@ export const KIT_NOTE =
  * Returns the instruction to export the first-deploy credentials, because the stored tokens may have been lost with the
  * cluster.
  */
-export function firstDeployCredentials(gvfx: string): string {
+export function firstDeployCredentialsInstruction(gvfx: string): string {
   return (
     "Export the credentials of a [first deploy](../../README.md#prerequisites), with Consul's management token. Then set the addresses: " +
-    code(`eval "$(${silent(gvfx)} open --env)"; unset NOMAD_TOKEN NOMAD_CACERT`) +
+    inlineCode(`eval "$(${withNpmSilentFlag(gvfx)} open --env)"; unset NOMAD_TOKEN NOMAD_CACERT`) +
     ". With HCP Terraform, export foundation's `management-token` as `NOMAD_TOKEN`."
   );
 }
 
-export const silent = (gvfx: string): string => gvfx.replace("npm run", "npm run --silent");
+export const withNpmSilentFlag = (gvfx: string): string => gvfx.replace("npm run", "npm run --silent");
 
-export const keepWorkerStopped = (env: Environment): string =>
-  `Keep the worker from starting: ${code(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
+export const keepWorkerStoppedInstruction = (env: Environment): string =>
+  `Keep the worker from starting: ${inlineCode(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
 
-export function restoreKitFiles(gvfx: string): RunbookStep {
+export function restoreKitFilesStep(gvfx: string): RunbookStep {
   return {
     title: "restore the kit into a fresh clone",
     actions: [
       "Clone the repository, and install its packages with npm ci.",
-      `Write the states, the environment file, the CA file and the image lock: ${code(`${gvfx} kit restore KIT`)}.`,
+      `Write the states, the environment file, the CA file and the image lock: ${inlineCode(`${gvfx} kit restore KIT`)}.`,
     ],
     proves: "the clone matches the kit",
     normal: "every file is unchanged",
@@ -41,13 +41,13 @@ export function restoreKitFiles(gvfx: string): RunbookStep {
   };
 }
 
-export function restoreFromS3(env: Environment, gvfx: string): RunbookStep {
+export function restoreFromS3Step(env: Environment, gvfx: string): RunbookStep {
   return {
     title: "restore the data from S3",
     actions: [
-      `List the recovery points. Later writes are lost: ${code(`${gvfx} data backups --from s3`)}.`,
-      `Restore the newest recovery point: ${code(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
-      `Start Postgres, MinIO, Convex and the backups: ${code(`${gvfx} deploy data-plane --alone`)}.`,
+      `List the recovery points. Later writes are lost: ${inlineCode(`${gvfx} data backups --from s3`)}.`,
+      `Restore the newest recovery point: ${inlineCode(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
+      `Start Postgres, MinIO, Convex and the backups: ${inlineCode(`${gvfx} deploy data-plane --alone`)}.`,
     ],
     proves: "the running database is the restored one",
     normal:
@@ -60,16 +60,16 @@ export function restoreFromS3(env: Environment, gvfx: string): RunbookStep {
   };
 }
 
-export function resumeTrading(gvfx: string): RunbookStep {
+export function resumeTradingStep(gvfx: string): RunbookStep {
   return {
     title: "reconcile, then resume trading",
     actions: [
       "**Orders after the recovery point exist only at the exchange, and a kill switch set after it is off again.** " +
         "The restore has therefore [halted trading](../guides/trading-halt.md). Compare the exchange's open orders and positions with the app's.",
-      `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${code(`${gvfx} lease give nomad --legacy-worker-stopped`)}. ` +
+      `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${inlineCode(`${gvfx} lease give nomad --legacy-worker-stopped`)}. ` +
         "Before the cutover, give the lease to legacy instead.",
-      `End the halt: ${code(`${gvfx} trading resume`)}.`,
-      createNewKit(gvfx),
+      `End the halt: ${inlineCode(`${gvfx} trading resume`)}.`,
+      createNewKitInstruction(gvfx),
     ],
     proves: "trading has resumed",
     normal: "one worker, and no halt",
@@ -80,14 +80,15 @@ export function resumeTrading(gvfx: string): RunbookStep {
   };
 }
 
-export function verifyRecovery(gvfx: string): RunbookStep {
+export function verifyRecoveryStep(gvfx: string): RunbookStep {
   return {
     title: "check the platform",
     proves: "the platform has recovered",
     normal: "fresh data, a current kit, and a backup within one `interval`",
     look: [`${gvfx} status`],
-    otherwise: [`List the failed deployments: ${code(`${gvfx} why`)}.`],
+    otherwise: [`List the failed deployments: ${inlineCode(`${gvfx} why`)}.`],
   };
 }
 
-export const createNewKit = (gvfx: string): string => `Create a new kit: ${code(`${gvfx} kit create NEW_FILE`)}.`;
+export const createNewKitInstruction = (gvfx: string): string =>
+  `Create a new kit: ${inlineCode(`${gvfx} kit create NEW_FILE`)}.`;

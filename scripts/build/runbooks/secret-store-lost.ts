@@ -1,10 +1,10 @@
 /** Runbook for the loss of Vault's storage, or of the secrets in Nomad Variables. */
 import type { Environment } from "../../../environments/schema";
-import { createNewKit, firstDeployCredentials, KIT_NOTE, silent } from "./recovery";
+import { createNewKitInstruction, firstDeployCredentialsInstruction, KIT_NOTE, withNpmSilentFlag } from "./recovery";
 import type { Runbook } from "./runbook";
-import { code } from "./shell";
+import { inlineCode } from "./shell";
 
-export function secretStoreLost(_env: Environment, gvfx: string): Runbook {
+export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook {
   return {
     name: "secret-store-lost",
     title: "The secret store is lost",
@@ -15,10 +15,10 @@ export function secretStoreLost(_env: Environment, gvfx: string): Runbook {
     ],
     check: [
       KIT_NOTE,
-      `To list or restore backups meanwhile, load their keys from the kit: ${code(`eval "$(${silent(gvfx)} kit keys KIT)"`)}. Close that shell afterwards.`,
+      `To list or restore backups meanwhile, load their keys from the kit: ${inlineCode(`eval "$(${withNpmSilentFlag(gvfx)} kit keys KIT)"`)}. Close that shell afterwards.`,
       {
         title: "list the missing secrets",
-        actions: [firstDeployCredentials(gvfx)],
+        actions: [firstDeployCredentialsInstruction(gvfx)],
         proves: "the secrets are lost, not just unreachable",
         normal: "required secrets are missing",
         look: [`${gvfx} secrets check`],
@@ -33,27 +33,27 @@ export function secretStoreLost(_env: Environment, gvfx: string): Runbook {
         title: "restore the secrets",
         actions: [
           "With Vault: initialize and unseal a new one at `vault.address`, and export its `VAULT_TOKEN`. If its CA changed, replace `vault.caFile` on the nodes. " +
-            `With \`vault.existingKvMount\`, create that mount. Then recreate the platform's mount, login and policies: ${code(`${gvfx} deploy foundation`)}.`,
-          `Store the kit's secrets: ${code(`${gvfx} kit restore KIT --secrets`)}.`,
+            `With \`vault.existingKvMount\`, create that mount. Then recreate the platform's mount, login and policies: ${inlineCode(`${gvfx} deploy foundation`)}.`,
+          `Store the kit's secrets: ${inlineCode(`${gvfx} kit restore KIT --secrets`)}.`,
         ],
         proves: "every job has its secrets again",
         normal: "no required secret is missing",
         look: [`${gvfx} secrets check`],
         otherwise: [
           "If the restore finds other values: `--keep-existing` keeps those rotated since the kit, and `--overwrite` replaces those of a mistaken `secrets init`.",
-          `Store secrets added since the kit: ${code(`${gvfx} secrets put FIELD`)}.`,
+          `Store secrets added since the kit: ${inlineCode(`${gvfx} secrets put FIELD`)}.`,
         ],
       },
     ],
     verification: [
       {
         title: "check the platform",
-        actions: [createNewKit(gvfx)],
+        actions: [createNewKitInstruction(gvfx)],
         proves: "jobs start with the restored secrets",
         normal: "no failed deployment, one worker, and readable backups",
         look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} data backups`],
         otherwise: [
-          `If a job still waits, or runs with a value from after the kit: ${code(`${gvfx} secrets restart JOB`)}.`,
+          `If a job still waits, or runs with a value from after the kit: ${inlineCode(`${gvfx} secrets restart JOB`)}.`,
           "If the backups are unreadable, `BACKUP_KEY` has been rotated. Use a later kit.",
         ],
       },

@@ -3,13 +3,13 @@ import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 
 /** Formats a command as inline code. The end-to-end tests run the commands that are formatted this way. */
-export const code = (command: string): string => `\`${command}\``;
+export const inlineCode = (command: string): string => `\`${command}\``;
 
-export const terraformIn = (env: Environment, stack: string): string =>
+export const terraformCommandForStack = (env: Environment, stack: string): string =>
   `terraform -chdir=${outputFolder(env.name)}/stacks/${stack}`;
 
 /** Returns the paragraphs that set the addresses and tokens in the operator's shell. */
-export function credentials(env: Environment, gvfx: string): [string, string] {
+export function credentialSetupParagraphs(env: Environment, gvfx: string): [string, string] {
   return [
     "Set the addresses and tokens. `smoke`, `data` and `deploy foundation` " +
       "also need the credentials of a [first deploy](../../README.md#prerequisites); " +
@@ -17,15 +17,15 @@ export function credentials(env: Environment, gvfx: string): [string, string] {
     [
       "```sh",
       `eval "$(${gvfx.replace("npm run", "npm run --silent")} open --env)"`,
-      `export NOMAD_TOKEN="$(${terraformIn(env, "foundation")} output -raw operator-token)"`,
-      `export CONSUL_HTTP_TOKEN="$(${terraformIn(env, "cutover")} output -raw operator-consul-token)"`,
+      `export NOMAD_TOKEN="$(${terraformCommandForStack(env, "foundation")} output -raw operator-token)"`,
+      `export CONSUL_HTTP_TOKEN="$(${terraformCommandForStack(env, "cutover")} output -raw operator-consul-token)"`,
       "```",
     ].join("\n"),
   ];
 }
 
 /** Returns the ssh command that logs in to a Nomad server. */
-export function sshTo(env: Environment, name: string): string {
+export function sshCommandForServer(env: Environment, name: string): string {
   const { ssh, tailnetAddress } = [...env.nodes, env.witness].find((server) => server.name === name)!;
   // Fall back to the Consul DNS name, which a recreated witness keeps although its address changes.
   const host = ssh.host ?? tailnetAddress ?? `${name}.node.${env.consul.domain}`;

@@ -2,24 +2,24 @@
 import type { Environment } from "../../../environments/schema";
 import { kvPaths } from "../../../contracts/kv";
 import {
-  firstDeployCredentials,
+  firstDeployCredentialsInstruction,
   KIT_NOTE,
-  restoreFromS3,
-  restoreKitFiles,
-  resumeTrading,
-  keepWorkerStopped,
-  verifyRecovery,
+  restoreFromS3Step,
+  restoreKitFilesStep,
+  resumeTradingStep,
+  keepWorkerStoppedInstruction,
+  verifyRecoveryStep,
 } from "./recovery";
 import type { Runbook } from "./runbook";
-import { code, terraformIn } from "./shell";
+import { inlineCode, terraformCommandForStack } from "./shell";
 
 /**
  * Address of the foundation resource that bootstraps Nomad's ACLs. It depends on the installation of every node, and on
  * no Nomad resource.
  */
-const ACL_BOOTSTRAP = "terraform_data.acl_bootstrap_22DF3AA0";
+const ACL_BOOTSTRAP_ADDRESS = "terraform_data.acl_bootstrap_22DF3AA0";
 
-export function totalLoss(env: Environment, gvfx: string): Runbook {
+export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
   const { traffic } = kvPaths(env.nomad.namespace);
   return {
     name: "total-loss",
@@ -34,7 +34,7 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
     ],
     action: [
       "**Keep the order.** Before step 5, run neither `secrets init` nor `deploy` without a stack name. If you still have the laptop, skip step 1.",
-      restoreKitFiles(gvfx),
+      restoreKitFilesStep(gvfx),
       {
         title: "install an empty cluster",
         actions: [
@@ -43,22 +43,22 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
             "and the registry with the digests of the image lock. [Push](../../images/README.md) an image again only if its digest is lost.",
           "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
             "Remove `nomad.adopt`, and unset `dataPlane.initializeEmptyVolumes`.",
-          firstDeployCredentials(gvfx),
-          keepWorkerStopped(env),
-          `Synthesize foundation: ${code(`${gvfx} diff foundation`)}. Its plan fails, because Nomad is down.`,
-          `Install the nodes, with the old management token: ${code(`${terraformIn(env, "foundation")} apply -target=${ACL_BOOTSTRAP} -replace=${ACL_BOOTSTRAP}`)}.`,
-          `Recreate the namespace, tokens and identities: ${code(`${gvfx} deploy foundation`)}.`,
+          firstDeployCredentialsInstruction(gvfx),
+          keepWorkerStoppedInstruction(env),
+          `Synthesize foundation: ${inlineCode(`${gvfx} diff foundation`)}. Its plan fails, because Nomad is down.`,
+          `Install the nodes, with the old management token: ${inlineCode(`${terraformCommandForStack(env, "foundation")} apply -target=${ACL_BOOTSTRAP_ADDRESS} -replace=${ACL_BOOTSTRAP_ADDRESS}`)}.`,
+          `Recreate the namespace, tokens and identities: ${inlineCode(`${gvfx} deploy foundation`)}.`,
         ],
         proves: "Nomad runs on the new machines",
         normal: "no change",
         look: [`${gvfx} diff foundation`],
-        otherwise: [`Check the machines with ${code(`${gvfx} doctor`)}, and repeat the failed step.`],
+        otherwise: [`Check the machines with ${inlineCode(`${gvfx} doctor`)}, and repeat the failed step.`],
       },
       {
         title: "restore the secrets",
         actions: [
-          `Store the secrets, and the cutover's switches and ledger: ${code(`${gvfx} kit restore KIT --secrets`)}.`,
-          `If you moved the traffic after the kit was created, set the Consul key ${code(traffic)} to legacy or nomad again.`,
+          `Store the secrets, and the cutover's switches and ledger: ${inlineCode(`${gvfx} kit restore KIT --secrets`)}.`,
+          `If you moved the traffic after the kit was created, set the Consul key ${inlineCode(traffic)} to legacy or nomad again.`,
         ],
         proves: "the kit's keys open the off-site backup",
         normal: "a list of recovery points",
@@ -68,12 +68,12 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
           "If the data node's disk survived, its data is newer than any backup: in step 4 only deploy data-plane.",
         ],
       },
-      restoreFromS3(env, gvfx),
+      restoreFromS3Step(env, gvfx),
       {
         title: "start the app without its worker",
         actions: [
-          `Finish the restore, which halts trading: ${code(`${gvfx} data restore --start`)}.`,
-          `Deploy the rest. The worker waits for the lease: ${code(`${gvfx} deploy app cutover`)}.`,
+          `Finish the restore, which halts trading: ${inlineCode(`${gvfx} data restore --start`)}.`,
+          `Deploy the rest. The worker waits for the lease: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
         ],
         proves: "the app has started",
         normal: "no failed deployment",
@@ -82,8 +82,8 @@ export function totalLoss(env: Environment, gvfx: string): Runbook {
           "Every token but Nomad's management token is new. Give the new ones to pipelines, [HCP Terraform](../guides/hcp.md) and a [legacy worker under the lease](../guides/legacy-lease.md).",
         ],
       },
-      resumeTrading(gvfx),
+      resumeTradingStep(gvfx),
     ],
-    verification: [verifyRecovery(gvfx)],
+    verification: [verifyRecoveryStep(gvfx)],
   };
 }

@@ -1,9 +1,9 @@
 /** Runbook for upgrading Nomad or Consul on the nodes. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
-import { code } from "./shell";
+import { inlineCode } from "./shell";
 
-export function upgrade(env: Environment, gvfx: string): Runbook {
+export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
   const { nomad, consul } = env.versions;
   const data = env.nodes.find(({ name }) => name === env.dataPlane.node)!;
   const order = [env.witness, ...env.nodes.filter(({ name }) => name !== data.name), data].map(({ name }) => name);
@@ -34,7 +34,7 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
         look: [
           "GVFX_UPGRADE_FROM_NOMAD=<current> GVFX_UPGRADE_FROM_CONSUL=<current> npx jest --config jest.e2e.config.js upgrade",
         ],
-        otherwise: [`Read the node's logs: ${code(`${gvfx} lab logs witness`)}.`],
+        otherwise: [`Read the node's logs: ${inlineCode(`${gvfx} lab logs witness`)}.`],
       },
     ],
     action: [
@@ -61,8 +61,8 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
         title: "upgrade the nodes",
         actions: [
           "In the environment file, set version, URL and checksum (from the publisher's SHA256SUMS) in `versions.nomad` and `versions.consul`.",
-          `${code(`${gvfx} diff foundation`)} must change only the rollout steps of ${order.length} nodes.`,
-          `${code(`${gvfx} deploy foundation`)} upgrades ${order.join(", ")} in turn, each once the previous one is healthy: ` +
+          `${inlineCode(`${gvfx} diff foundation`)} must change only the rollout steps of ${order.length} nodes.`,
+          `${inlineCode(`${gvfx} deploy foundation`)} upgrades ${order.join(", ")} in turn, each once the previous one is healthy: ` +
             "the witness runs no jobs, and the data node is last. Agents restart, tasks do not. An older server may lead newer ones meanwhile.",
         ],
         proves: "every node has rejoined",
@@ -71,7 +71,7 @@ export function upgrade(env: Environment, gvfx: string): Runbook {
         otherwise: [
           "If the deploy stops at a node, later nodes are untouched and the other two keep the quorum. Fix the reported error, and deploy again.",
           "If the new version does not start, revert it in the environment file. " +
-            `On the failed node, run ${code("nomad node drain -enable -self")} if it runs jobs, then ${code("systemctl stop nomad")} and ${code(`rm -r ${env.nomad.dataDir}`)}. ` +
+            `On the failed node, run ${inlineCode("nomad node drain -enable -self")} if it runs jobs, then ${inlineCode("systemctl stop nomad")} and ${inlineCode(`rm -r ${env.nomad.dataDir}`)}. ` +
             "Deploy again: it joins as a new server. " +
             "**Do this on one node only:** without Vault, that directory holds the secrets. On an adopted cluster, first check that it holds no volume and no Consul data.",
           "Once all three are upgraded, a rollback means restoring the snapshot on an [empty cluster](nomad-servers-lost.md).",

@@ -1,9 +1,9 @@
 /** Runbook for a sealed or unreachable Vault. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
-import { code, credentials } from "./shell";
+import { inlineCode, credentialSetupParagraphs } from "./shell";
 
-export function vaultSealed(env: Environment, gvfx: string): Runbook {
+export function vaultSealedRunbook(env: Environment, gvfx: string): Runbook {
   const addresses = serverAddresses(env);
   const status = addresses.map((server) => `vault status -address ${server}`);
   return {
@@ -16,7 +16,7 @@ export function vaultSealed(env: Environment, gvfx: string): Runbook {
         "Do not deploy, drain or reboot a node until then.",
     ],
     check: [
-      ...credentials(env, gvfx),
+      ...credentialSetupParagraphs(env, gvfx),
       {
         title: "find the sealed servers",
         proves: "Vault is the cause, not the network",
@@ -32,7 +32,7 @@ export function vaultSealed(env: Environment, gvfx: string): Runbook {
       {
         title: "unseal each server",
         actions: [
-          `Repeat with as many keys as the threshold: ${addresses.map((server) => code(`vault operator unseal -address ${server}`)).join(", ")}. ` +
+          `Repeat with as many keys as the threshold: ${addresses.map((server) => inlineCode(`vault operator unseal -address ${server}`)).join(", ")}. ` +
             "Never pass a key as an argument: the shell history would keep it.",
         ],
         proves: "secrets are readable",
@@ -50,8 +50,8 @@ export function vaultSealed(env: Environment, gvfx: string): Runbook {
         normal: "no failed deployment, no pending allocation, one worker, a recent backup",
         look: [`${gvfx} why`, "nomad job status", `${gvfx} lease status`, `${gvfx} data backups`],
         otherwise: [
-          `If an allocation still waits, ${code("nomad alloc status ALLOC_ID")} shows why, and ${code("nomad alloc stop ALLOC_ID")} replaces it.`,
-          `If a backup was missed: ${code("nomad job periodic force gvfx-backup")}.`,
+          `If an allocation still waits, ${inlineCode("nomad alloc status ALLOC_ID")} shows why, and ${inlineCode("nomad alloc stop ALLOC_ID")} replaces it.`,
+          `If a backup was missed: ${inlineCode("nomad job periodic force gvfx-backup")}.`,
         ],
       },
     ],

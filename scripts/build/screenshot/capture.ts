@@ -8,11 +8,11 @@ const WIDTH = 1280;
 const MAX_BYTES = 200_000;
 /** Minimum span of metrics that the dashboard needs to draw a graph. */
 const MIN_HISTORY_SECONDS = 120;
-const STATUS = "npm run gvfx -- lab status";
+const LAB_STATUS_COMMAND = "npm run gvfx -- lab status";
 
 /** @param address base URL of the lab's Prometheus, which serves the dashboard */
 export async function captureDashboard(address: string): Promise<Buffer> {
-  await requireHistory(address);
+  await requireMetricsHistory(address);
   const browser = await launchChromium().catch((error: Error) => {
     throw new ProblemError(
       "no-chromium",
@@ -35,7 +35,7 @@ export async function captureDashboard(address: string): Promise<Buffer> {
       throw new ProblemError(
         "no-data",
         { unknown },
-        `the dashboard has no data for: ${unknown.join(", ")}\nFix: wait a minute and retry; if it persists: ${STATUS}`,
+        `the dashboard has no data for: ${unknown.join(", ")}\nFix: wait a minute and retry; if it persists: ${LAB_STATUS_COMMAND}`,
       );
     // Crop the image below the first row of graphs in the second section.
     const last = (await page.locator(".panels").nth(1).locator(".panel").first().boundingBox())!;
@@ -53,7 +53,7 @@ export async function captureDashboard(address: string): Promise<Buffer> {
   }
 }
 
-async function requireHistory(address: string): Promise<void> {
+async function requireMetricsHistory(address: string): Promise<void> {
   const then = Math.floor(Date.now() / 1000) - MIN_HISTORY_SECONDS;
   const series = await queryRange([address], "up", { start: then, end: then, step: 1 }).catch((error: Error) => {
     throw new ProblemError(

@@ -16,11 +16,11 @@ const USUAL_PATHS = [
 /**
  * Path of the browser, or undefined if none is installed. The CHROMIUM_PATH variable overrides it and is not validated.
  */
-export const CHROMIUM = process.env.CHROMIUM_PATH ?? USUAL_PATHS.find((path) => existsSync(path));
+export const CHROMIUM_EXECUTABLE = process.env.CHROMIUM_PATH ?? USUAL_PATHS.find((path) => existsSync(path));
 
 export function launchChromium(extraArguments: readonly string[] = []): Promise<Browser> {
   return chromium.launch({
-    executablePath: CHROMIUM,
+    executablePath: CHROMIUM_EXECUTABLE,
     args: [
       "--headless=new",
       "--no-sandbox",

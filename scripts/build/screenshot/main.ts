@@ -5,7 +5,7 @@ import { loadEnvironment } from "../../../environments/load";
 import { labMachines, publishedAddress } from "../../systems/lab/machines";
 import { captureDashboard } from "./capture";
 
-const FILE = "docs/images/dashboard.png";
+const SCREENSHOT_FILE = "docs/images/dashboard.png";
 
 async function writeScreenshot(): Promise<void> {
   const env = loadEnvironment("lab");
@@ -13,9 +13,9 @@ async function writeScreenshot(): Promise<void> {
     (machine) => publishedAddress(machine, Number(env.metrics!.port)) ?? [],
   );
   const png = await captureDashboard(`http://${address}`);
-  mkdirSync(dirname(FILE), { recursive: true });
-  writeFileSync(FILE, png);
-  console.log(`wrote ${FILE} (${Math.round(png.length / 1000)} KB)`);
+  mkdirSync(dirname(SCREENSHOT_FILE), { recursive: true });
+  writeFileSync(SCREENSHOT_FILE, png);
+  console.log(`wrote ${SCREENSHOT_FILE} (${Math.round(png.length / 1000)} KB)`);
 }
 
 writeScreenshot().catch((error: Error) => {

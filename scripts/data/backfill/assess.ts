@@ -5,27 +5,32 @@ import { pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
 import { intervalMs } from "./interval";
 import { type CoverageCell, type CoverageVerdict, type Series } from "./report";
-import { candleSeries, lengthText, timeSeries, type Window } from "./series";
+import { analyzeCandleSeries, formatTimeSpan, analyzeTimeSeries, type Window } from "./series";
 
 export type CoverageSettings = Environment["coverage"];
 
 /** A row dated further in the future than this indicates a wrong clock, which makes gaps impossible to measure. */
-export const AHEAD_MS = 60_000;
+export const MAX_CLOCK_AHEAD_MS = 60_000;
 /** Maximum number of reasons listed for one pair and feed. Further reasons would be repetitive. */
 const MAX_REASONS = 6;
 
 /** Row timestamps in epoch milliseconds, or the reason why they could not be read. */
-export type Reading = readonly number[] | { readonly unread: string };
+export type TimestampReading = readonly number[] | { readonly unread: string };
 
 /**
  * Returns the time window in which a feed is checked. For long candle intervals, it is widened to at least two candles.
  */
-export function windowOf(feed: Feed, { history, live }: CoverageSettings, now: number, interval?: string): Window {
+export function coverageWindow(
+  feed: Feed,
+  { history, live }: CoverageSettings,
+  now: number,
+  interval?: string,
+): Window {
   const from = now - (FEED_RECORDS[feed].past ? history : live).milliseconds;
   return { now, from: interval === undefined ? from : Math.min(from, now - 2 * intervalMs(interval)) };
 }
 
-interface Judged {
+interface SeriesVerdict {
   readonly series?: Series;
   readonly verdict: CoverageVerdict;
   readonly reason?: string;
@@ -37,22 +42,22 @@ interface Judged {
  */
 export function assessCandles(
   pair: string,
-  readings: ReadonlyMap<string, Reading>,
+  readings: ReadonlyMap<string, TimestampReading>,
   settings: CoverageSettings,
   now: number,
 ): CoverageCell {
   const late = settings.maxSilence.candles.milliseconds;
-  const judged = [...readings].map(([interval, reading]): Judged => {
+  const judged = [...readings].map(([interval, reading]): SeriesVerdict => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: `${interval}: ${reading.unread}` };
-    const window = windowOf("candles", settings, now, interval);
-    const series = candleSeries(interval, reading, window, late);
-    const ahead = aheadOf(series, now);
+    const window = coverageWindow("candles", settings, now, interval);
+    const series = analyzeCandleSeries(interval, reading, window, late);
+    const ahead = describeClockSkew(series, now);
     if (ahead) return { series, verdict: "inconclusive", reason: `${interval}: ${ahead}` };
     if (series.rows === 0)
       return {
         series,
         verdict: "fail",
-        reason: `${interval}: no candles in the last ${lengthText(now - window.from)}`,
+        reason: `${interval}: no candles in the last ${formatTimeSpan(now - window.from)}`,
       };
     return series.missing === 0
       ? { series, verdict: "pass" }
@@ -62,51 +67,51 @@ export function assessCandles(
           reason: `${interval}: ${pluralize(series.missing, "candle")} missing in ${pluralize(series.gapCount, "gap")}, the first from ${series.gaps[0].from} to ${series.gaps[0].to}`,
         };
   });
-  return cell(pair, "candles", settings, now, judged);
+  return buildCoverageCell(pair, "candles", settings, now, judged);
 }
 
-export function assessTimes(
+export function assessTimedFeed(
   pair: string,
   feed: Exclude<Feed, "candles">,
-  reading: Reading,
+  reading: TimestampReading,
   settings: CoverageSettings,
   now: number,
 ): CoverageCell {
   const allowed = settings.maxSilence[feed];
-  const judge = (): Judged => {
+  const judge = (): SeriesVerdict => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: reading.unread };
-    const window = windowOf(feed, settings, now);
-    const series = timeSeries(reading, window, allowed.milliseconds);
-    const ahead = aheadOf(series, now);
+    const window = coverageWindow(feed, settings, now);
+    const series = analyzeTimeSeries(reading, window, allowed.milliseconds);
+    const ahead = describeClockSkew(series, now);
     if (ahead) return { series, verdict: "inconclusive", reason: ahead };
     if (series.rows === 0)
-      return { series, verdict: "fail", reason: `no rows in the last ${lengthText(now - window.from)}` };
+      return { series, verdict: "fail", reason: `no rows in the last ${formatTimeSpan(now - window.from)}` };
     if (series.gapCount === 0) return { series, verdict: "pass" };
     const { from, to } = series.gaps[0];
     return {
       series,
       verdict: "fail",
       reason:
-        `silent for up to ${lengthText(series.longestSilenceMs)}, more than ${lengthText(allowed.milliseconds)}, ` +
+        `silent for up to ${formatTimeSpan(series.longestSilenceMs)}, more than ${formatTimeSpan(allowed.milliseconds)}, ` +
         `${series.gapCount === 1 ? "once" : `${series.gapCount} times`}: the first from ${from} to ${to}`,
     };
   };
-  return cell(pair, feed, settings, now, [judge()]);
+  return buildCoverageCell(pair, feed, settings, now, [judge()]);
 }
 
-function aheadOf({ newest }: Series, now: number): string | undefined {
+function describeClockSkew({ newest }: Series, now: number): string | undefined {
   const ahead = newest === undefined ? 0 : Date.parse(newest) - now;
-  return ahead > AHEAD_MS
-    ? `its newest row is dated ${newest}, ${lengthText(ahead)} ahead of the clock where Convex runs: one of the clocks is wrong, or the row is`
+  return ahead > MAX_CLOCK_AHEAD_MS
+    ? `its newest row is dated ${newest}, ${formatTimeSpan(ahead)} ahead of the clock where Convex runs: one of the clocks is wrong, or the row is`
     : undefined;
 }
 
-function cell(
+function buildCoverageCell(
   pair: string,
   feed: Feed,
   settings: CoverageSettings,
   now: number,
-  judged: readonly Judged[],
+  judged: readonly SeriesVerdict[],
 ): CoverageCell {
   const reasons = judged.flatMap(({ reason }) => reason ?? []);
   return {
@@ -118,7 +123,7 @@ function cell(
       reasons.length > MAX_REASONS
         ? [...reasons.slice(0, MAX_REASONS), `and ${reasons.length - MAX_REASONS} more`]
         : reasons,
-    since: new Date(windowOf(feed, settings, now).from).toISOString(),
+    since: new Date(coverageWindow(feed, settings, now).from).toISOString(),
     series: judged.flatMap(({ series }) => series ?? []),
   };
 }

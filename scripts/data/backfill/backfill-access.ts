@@ -9,15 +9,15 @@ import type { Connection } from "../../systems/connection";
 import { resolveSideUrls, type Side } from "../../systems/sides";
 import { readSecretValue } from "../../systems/secrets";
 import { convexAccess } from "../../systems/convex/access";
-import { appApi, type AppApi } from "../../systems/app/ingestion";
+import { createIngestionClient, type IngestionClient } from "../../systems/app/ingestion";
 import { requestApp } from "../../systems/app/request";
 import { appDatabase } from "./app-database";
-import { convexCalls } from "../../systems/convex/queries";
+import { createConvexQueryClient } from "../../systems/convex/queries";
 import { convexMarketData } from "./convex-market-data";
 import { withResolvedPairs, type MarketData } from "./market-data";
 import { postgresMarketData } from "./postgres-market-data";
 
-const TOKEN = "API_TOKEN";
+const API_TOKEN_VARIABLE = "API_TOKEN";
 /** Short, because the app serves /health from memory. */
 const HEALTH_TIMEOUT = Duration.seconds(5);
 
@@ -26,7 +26,7 @@ export interface BackfillAccess {
    * Returns a client for the first healthy API address.
    * @throws Error if no API responds, or the token is missing
    */
-  api(): Promise<AppApi>;
+  api(): Promise<IngestionClient>;
   readonly data: MarketData;
 }
 
@@ -37,7 +37,7 @@ export interface BackfillAccess {
 export function backfillAccess(connection: Connection, side: Side, signal?: AbortSignal): BackfillAccess {
   const { markets, tuning } = connection.env;
   const convex = convexAccess(connection, side);
-  const inConvex = convexMarketData(convexCalls(convex.address, signal), () => convex.adminKey());
+  const inConvex = convexMarketData(createConvexQueryClient(convex.address, signal), () => convex.adminKey());
   const pairs = markets.bingxOverride ?? allPairs(markets);
   const stored = inPostgres(tuning.worker, STORE_SWITCHES.marketData)
     ? postgresMarketData(appDatabase(connection, side, signal), pairs, inConvex)
@@ -45,8 +45,8 @@ export function backfillAccess(connection: Connection, side: Side, signal?: Abor
   return {
     data: withResolvedPairs(stored, pairs),
     api: async () => {
-      const token = await apiToken(connection, side);
-      return appApi(await answering(apiAddresses(connection, side), side, signal), token, side);
+      const token = await readApiToken(connection, side);
+      return createIngestionClient(await findHealthyAddress(apiAddresses(connection, side), side, signal), token, side);
     },
   };
 }
@@ -64,7 +64,11 @@ export function apiAddresses(connection: Connection, side: Side): string[] {
   });
 }
 
-async function answering(addresses: readonly string[], side: Side, signal: AbortSignal | undefined): Promise<string> {
+async function findHealthyAddress(
+  addresses: readonly string[],
+  side: Side,
+  signal: AbortSignal | undefined,
+): Promise<string> {
   const failures: string[] = [];
   for (const address of addresses) {
     try {
@@ -90,12 +94,14 @@ async function answering(addresses: readonly string[], side: Side, signal: Abort
 }
 
 /** Returns the app's API_TOKEN. Legacy may run without one, in which case it accepts every request. */
-export async function apiToken(connection: Connection, side: Side): Promise<string | undefined> {
-  return side === "legacy" ? connection.variables[TOKEN]?.trim() || undefined : readSecretValue(connection, TOKEN);
+export async function readApiToken(connection: Connection, side: Side): Promise<string | undefined> {
+  return side === "legacy"
+    ? connection.variables[API_TOKEN_VARIABLE]?.trim() || undefined
+    : readSecretValue(connection, API_TOKEN_VARIABLE);
 }
 
 /** Returns the age at which the app treats an ingestion run as dead: the deployed setting, or the app's default. */
-export function runTimeout(env: Environment): Duration {
+export function ingestionRunTimeout(env: Environment): Duration {
   const key = "INGESTION_RUN_TIMEOUT_MIN";
   const minutes = Number(env.tuning.api[key] ?? entriesFor("api").find((entry) => entry.key === key)?.default ?? "30");
   return Duration.minutes(minutes);

@@ -5,17 +5,17 @@
  */
 import type { Progress, ProgressStep } from "../../command/progress";
 import { pluralize } from "../../command/format";
-import { windowOf, type CoverageSettings } from "./assess";
-import { makeCall, type BackfillSources } from "./call";
-import { followCall, type Waiting } from "./follow";
+import { coverageWindow, type CoverageSettings } from "./assess";
+import { ingestWhenLockIsFree, type BackfillSources } from "./ingest-call";
+import { waitForCallOutcome, type PollingOptions } from "./run-polling";
 import { intervalMs } from "./interval";
 import type { PairOutcome, PairResult } from "./journal";
-import type { CandleEdges, MarketData } from "./market-data";
+import type { CandleTimeRange, MarketData } from "./market-data";
 
 /** Number of candles that the app fetches from the exchange per request. */
-const CANDLES_A_BATCH = 500;
+const CANDLES_PER_BATCH = 500;
 
-export interface BackfillOptions extends Waiting {
+export interface BackfillOptions extends PollingOptions {
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
   /** Maximum number of 500-candle batches per interval in one API call. */
@@ -39,7 +39,7 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
   const { open } = journal.state;
   if (open) {
     options.say(`an earlier run was interrupted while waiting for ${open.pair}; checking the app's records`);
-    const fate = await followCall(data, open, options);
+    const fate = await waitForCallOutcome(data, open, options);
     const before = journal.state.begun.get(open.pair);
     journal.write({
       event: "called",
@@ -62,9 +62,9 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
       const result = await backfillPair(pair, sources, options, step);
       journal.write({ event: "pair", result: { ...result } });
       results.push(result);
-      const said = `${result.outcome}, ${pluralize(result.calls, "call")}, ${result.rows} rows${result.note ? `; ${result.note}` : ""}`;
-      if (result.outcome === "covered" || result.outcome === "exhausted") step.done(said);
-      else step.failed(said);
+      const summary = `${result.outcome}, ${pluralize(result.calls, "call")}, ${result.rows} rows${result.note ? `; ${result.note}` : ""}`;
+      if (result.outcome === "covered" || result.outcome === "exhausted") step.done(summary);
+      else step.failed(summary);
     } catch (error) {
       step.failed(options.signal?.aborted ? "interrupted" : "not done");
       throw error;
@@ -93,10 +93,10 @@ async function backfillPair(
     rows,
     ...(note ? { note } : {}),
   });
-  let edges = await edgesOf(data, pair, settings);
+  let edges = await readCandleEdges(data, pair, settings);
   // Always make the first call: it fetches the newest rows and the feeds that have no history.
   for (let first = true; ; first = false) {
-    const needed = await uncovered(data, edges, settings);
+    const needed = await findUncoveredIntervals(data, edges, settings);
     const open = [...needed.keys()];
     if (open.length === 0 && !first) return result("covered");
     if (calls >= maxCalls)
@@ -107,7 +107,7 @@ async function backfillPair(
     // One batch count applies to all intervals of a call, so use the smallest. A larger one would fetch years of daily
     // candles.
     const batches = Math.min(maxBatches, ...(open.length > 0 ? needed.values() : [1]));
-    const called = await makeCall(
+    const called = await ingestWhenLockIsFree(
       { pair, intervals: open.length > 0 ? open : settings.intervals, maxBatches: batches },
       ++calls,
       sources,
@@ -119,8 +119,8 @@ async function backfillPair(
     step.advance(called.rows);
     if (called.writtenAs !== undefined && called.writtenAs !== pair)
       notes = `the app treats ${pair} as ${called.writtenAs}, and wrote its rows there`;
-    const after = await edgesOf(data, pair, settings);
-    if (open.length > 0 && open.every((interval) => same(edges.get(interval), after.get(interval))))
+    const after = await readCandleEdges(data, pair, settings);
+    if (open.length > 0 && open.every((interval) => hasSameEdges(edges.get(interval), after.get(interval))))
       return result(
         "exhausted",
         notes ??
@@ -130,12 +130,12 @@ async function backfillPair(
   }
 }
 
-async function edgesOf(
+async function readCandleEdges(
   data: MarketData,
   pair: string,
   { intervals }: CoverageSettings,
-): Promise<ReadonlyMap<string, CandleEdges>> {
-  const edges = new Map<string, CandleEdges>();
+): Promise<ReadonlyMap<string, CandleTimeRange>> {
+  const edges = new Map<string, CandleTimeRange>();
   for (const interval of intervals) edges.set(interval, await data.edges(pair, interval));
   return edges;
 }
@@ -144,22 +144,22 @@ async function edgesOf(
  * Returns the intervals whose candles do not span from the window's start to the newest closed candle, with the number
  * of batches that each needs.
  */
-async function uncovered(
+async function findUncoveredIntervals(
   data: MarketData,
-  edges: ReadonlyMap<string, CandleEdges>,
+  edges: ReadonlyMap<string, CandleTimeRange>,
   settings: CoverageSettings,
 ): Promise<ReadonlyMap<string, number>> {
   const now = await data.now();
   const needed = new Map<string, number>();
   for (const [interval, { oldest = now, newest }] of edges) {
     const step = intervalMs(interval);
-    const { from } = windowOf("candles", settings, now, interval);
+    const { from } = coverageWindow("candles", settings, now, interval);
     const fresh = newest !== undefined && now - (newest + step) <= settings.maxSilence.candles.milliseconds;
     if (!fresh || oldest >= from + step)
-      needed.set(interval, Math.max(1, Math.ceil((oldest - from) / step / CANDLES_A_BATCH)));
+      needed.set(interval, Math.max(1, Math.ceil((oldest - from) / step / CANDLES_PER_BATCH)));
   }
   return needed;
 }
 
-const same = (a: CandleEdges | undefined, b: CandleEdges | undefined): boolean =>
+const hasSameEdges = (a: CandleTimeRange | undefined, b: CandleTimeRange | undefined): boolean =>
   a?.oldest === b?.oldest && a?.newest === b?.newest;

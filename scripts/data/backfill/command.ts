@@ -12,15 +12,15 @@ import { EXIT } from "../../command/exit-codes";
 import { withClaim, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { SIDES, type Side } from "../../systems/sides";
-import { explain } from "../convex/explain";
+import { explainConvexError } from "../convex/error-hints";
 import { pluralize } from "../../command/format";
 import { backfill, type BackfillOptions } from "./backfill";
-import { backfillAccess, runTimeout, type BackfillAccess } from "./backfill-access";
+import { backfillAccess, ingestionRunTimeout, type BackfillAccess } from "./backfill-access";
 import { openJournal, type PairResult } from "./journal";
 import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
-import { storeAt, textCoverage } from "./text";
+import { describeStore, formatCoverage } from "./text";
 
 /**
  * Matches the app's limit for filling a gap (DATA_GAP_HEAL_MAX_BATCHES). For fourteen intervals, such a call takes
@@ -29,8 +29,8 @@ import { storeAt, textCoverage } from "./text";
 const DEFAULT_MAX_BATCHES = 10;
 /** One call fetches 5,000 one-minute candles, so thirty days take nine calls. */
 const DEFAULT_MAX_CALLS = 25;
-const WAIT_EVERY = Duration.seconds(15);
-const VERDICT_EXIT: Readonly<Record<CoverageVerdict, number>> = {
+const COVERAGE_POLL_INTERVAL = Duration.seconds(15);
+const VERDICT_EXIT_CODES: Readonly<Record<CoverageVerdict, number>> = {
   pass: EXIT.ok,
   fail: EXIT.failed,
   // Kept for compatibility: this exit code was released before the CLI had a shared table of exit codes.
@@ -51,14 +51,14 @@ export interface BackfillDependencies extends CommandIo {
   readonly clock?: () => number;
 }
 
-interface Selection {
+interface CoverageFlags {
   readonly pairs?: string;
   readonly gold: boolean;
   readonly side: Side;
   readonly wait?: Duration;
 }
 
-interface BackfillFlags extends Selection {
+interface BackfillFlags extends CoverageFlags {
   readonly maxBatches: number;
   readonly maxCalls: number;
   readonly fresh: boolean;
@@ -75,9 +75,9 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   const run = createActionFactory(environment, io);
 
   /** Measures until the coverage passes, or `--wait` has elapsed. */
-  const measured = async (
+  const measureUntilPass = async (
     { env, progress, signal }: CommandContext,
-    { side, wait: limit }: Selection,
+    { side, wait: limit }: CoverageFlags,
     pairs: readonly string[],
     opened: BackfillAccess,
   ): Promise<{ readonly report: CoverageReport; readonly path: string }> => {
@@ -85,13 +85,13 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     const options = { environment: env.name, side, pairs, settings: env.coverage, progress, signal };
     for (;;) {
       const report = await measureCoverage(opened.data, options);
-      const path = save(folder(env), report);
+      const path = saveCoverageReport(folder(env), report);
       if (report.verdict === "pass" || clock() >= until) return { report, path };
-      await wait(WAIT_EVERY, signal);
+      await wait(COVERAGE_POLL_INTERVAL, signal);
     }
   };
 
-  const backfillCommand = select(
+  const backfillCommand = addCoverageOptions(
     new Command("backfill").description("load market history through the app's ingestion, then verify coverage"),
   )
     .addOption(
@@ -117,7 +117,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
           const api = await opened.api();
           const say = json ? () => undefined : write;
           say(
-            `Backfill of ${pairs.join(", ")} through the API at ${api.address}; existing data is read from ${storeAt(opened.data.address)}`,
+            `Backfill of ${pairs.join(", ")} through the API at ${api.address}; existing data is read from ${describeStore(opened.data.address)}`,
           );
           const journal = openJournal(
             join(folder(env), "backfill"),
@@ -130,7 +130,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
               settings: env.coverage,
               maxBatches,
               maxCalls,
-              runTimeout: runTimeout(env),
+              runTimeout: ingestionRunTimeout(env),
               progress,
               say,
               clock,
@@ -141,42 +141,44 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
                 { ...settings, signal: ended, wait: (time) => wait(time, ended) },
               ),
             );
-            const { report, path } = await measured(task, options, pairs, opened);
+            const { report, path } = await measureUntilPass(task, options, pairs, opened);
             printResult({ backfill: results, journal: journal.path, coverage: report, report: path }, () =>
-              [...results.map(resultLine), "", textCoverage(report, env.coverage), `Report: ${path}`].join("\n"),
+              [...results.map(formatPairResult), "", formatCoverage(report, env.coverage), `Report: ${path}`].join(
+                "\n",
+              ),
             );
             return results.every(({ outcome }) => outcome === "covered" || outcome === "exhausted")
-              ? VERDICT_EXIT[report.verdict]
+              ? VERDICT_EXIT_CODES[report.verdict]
               : EXIT.failed;
           } finally {
             journal.close();
           }
         },
-        { explain, interrupt: { result: FOLLOWED } },
+        { explain: explainConvexError, interrupt: { result: INTERRUPTED_MESSAGE } },
       ),
     );
 
-  const coverageCommand = select(
+  const coverageCommand = addCoverageOptions(
     new Command("coverage").description("report stored market data by pair and feed: counts, time range and gaps"),
   )
     .addHelpText("after", COVERAGE_HELP)
     .action(
       run(
-        async (task, options: Selection) => {
+        async (task, options: CoverageFlags) => {
           const { env, connection, printResult, signal } = task;
           const pairs = selectPairs(env.markets, options);
           const opened = await access(connection, options.side, signal);
-          const { report, path } = await measured(task, options, pairs, opened);
-          printResult({ ...report, report: path }, () => `${textCoverage(report, env.coverage)}\nReport: ${path}`);
-          return VERDICT_EXIT[report.verdict];
+          const { report, path } = await measureUntilPass(task, options, pairs, opened);
+          printResult({ ...report, report: path }, () => `${formatCoverage(report, env.coverage)}\nReport: ${path}`);
+          return VERDICT_EXIT_CODES[report.verdict];
         },
-        { explain, interrupt: { result: "Interrupted. Nothing was changed." } },
+        { explain: explainConvexError, interrupt: { result: "Interrupted. Nothing was changed." } },
       ),
     );
 
   return [backfillCommand, coverageCommand];
 
-  function select(command: Command): Command {
+  function addCoverageOptions(command: Command): Command {
     return command
       .option("--pairs <list>", "comma-separated pairs (default: the crypto section)")
       .option("--gold", "include the gold section", false)
@@ -190,11 +192,11 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   }
 }
 
-function resultLine({ pair, outcome, calls, rows, note }: PairResult): string {
+function formatPairResult({ pair, outcome, calls, rows, note }: PairResult): string {
   return `${pair}: ${outcome}, ${pluralize(calls, "call")}, ${rows} rows${note ? `; ${note}` : ""}`;
 }
 
-function save(folder: string, report: CoverageReport): string {
+function saveCoverageReport(folder: string, report: CoverageReport): string {
   const reports = join(folder, "coverage");
   mkdirSync(reports, { recursive: true, mode: 0o700 });
   const path = join(reports, `${report.at.replaceAll(/[:.]/g, "-")}.json`);
@@ -202,18 +204,18 @@ function save(folder: string, report: CoverageReport): string {
   return path;
 }
 
-const FOLLOWED =
+const INTERRUPTED_MESSAGE =
   "Interrupted. A call in progress continues in the app. Run this command again to wait for it and resume.";
 
-const CREDENTIALS = `
+const CREDENTIALS_HELP = `
 Reads API_TOKEN (secret app/api-token) and, for tables that the app cannot list, the Convex admin key. They need
 NOMAD_TOKEN (the cutover operator's is enough) or, with Vault, VAULT_TOKEN and VAULT_CACERT.
 For legacy, set LEGACY_CONVEX_ADMIN_KEY. The lab needs no credentials.`;
-const BACKFILL_HELP = `${CREDENTIALS}
+const BACKFILL_HELP = `${CREDENTIALS_HELP}
 
 Safe to interrupt: run it again to resume. If a response is lost, the call is tracked in the app's own records.
 Exit status: 0 complete and coverage passed, 1 a pair or the coverage failed, 2 error or inconclusive, 130 interrupted.`;
-const COVERAGE_HELP = `${CREDENTIALS}
+const COVERAGE_HELP = `${CREDENTIALS_HELP}
 
 Read-only. The environment's coverage field defines what is required. Feeds without history are checked over
 coverage.live, during which the worker must have run.

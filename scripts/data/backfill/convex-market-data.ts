@@ -6,18 +6,18 @@
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
-import type { ConvexCalls } from "../../systems/convex/queries";
-import { LOCK_FEED, type CandleEdges, type IngestionRun, type MarketData } from "./market-data";
+import type { ConvexQueryClient } from "../../systems/convex/queries";
+import { LOCK_FEED, type CandleTimeRange, type IngestionRun, type MarketData } from "./market-data";
 
 /** Rows per page: a quarter of Convex's read limit per function, so that wide rows fit too. */
-const PAGE = 4_000;
+const PAGE_SIZE = 4_000;
 /**
  * Rows per page of the CLI's system query. Small, because an order book has several kilobytes and each response is
  * buffered.
  */
-const ADMIN_PAGE = 500;
+const ADMIN_PAGE_SIZE = 500;
 /** The app's maximum page size for ingestion runs. */
-const RUNS = 250;
+const RUNS_PAGE_SIZE = 250;
 
 type TimedFeed = Exclude<Feed, "candles">;
 
@@ -42,13 +42,13 @@ const pageSchema = z.object({
   continueCursor: z.string().nullish(),
 });
 
-const iso = (ms: number): string => new Date(ms).toISOString();
+const toIsoTime = (ms: number): string => new Date(ms).toISOString();
 
 /**
  * Parses a row's timestamp into epoch milliseconds.
  * @throws Error if the timestamp is invalid, because the row would otherwise count as missing
  */
-function timeOf(value: unknown, table: string, field: string): number {
+function parseRowTime(value: unknown, table: string, field: string): number {
   const ms = typeof value === "string" ? Date.parse(value) : Number.NaN;
   if (Number.isNaN(ms))
     throw new ProblemError(
@@ -65,7 +65,11 @@ function timeOf(value: unknown, table: string, field: string): number {
  * @param rowsPerPage
  * @default 4,000, a quarter of Convex's read limit per function
  */
-export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<string>, rowsAtOnce = PAGE): MarketData {
+export function convexMarketData(
+  calls: ConvexQueryClient,
+  adminKey?: () => Promise<string>,
+  rowsPerPage = PAGE_SIZE,
+): MarketData {
   const openTimePage = async (pair: string, interval: string, start?: string): Promise<number[]> =>
     z
       .array(z.string())
@@ -73,21 +77,21 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
         await calls.query("bingx_candles:listOpenTimesByRange", {
           pair,
           interval,
-          ...(start === undefined ? { limit: 1 } : { start, limit: rowsAtOnce }),
+          ...(start === undefined ? { limit: 1 } : { start, limit: rowsPerPage }),
         }),
       )
-      .map((time) => timeOf(time, FEEDS.candles, "open_time"));
+      .map((time) => parseRowTime(time, FEEDS.candles, "open_time"));
 
   const listed = async (feed: TimedFeed, pair: string, start: string): Promise<number[]> =>
     rowsSchema
-      .parse(await calls.query(`${FEEDS[feed]}:listByRange`, { pair, start, limit: rowsAtOnce, order: "asc" }))
-      .map((row) => timeOf(row[FEED_RECORDS[feed].time], FEEDS[feed], FEED_RECORDS[feed].time));
+      .parse(await calls.query(`${FEEDS[feed]}:listByRange`, { pair, start, limit: rowsPerPage, order: "asc" }))
+      .map((row) => parseRowTime(row[FEED_RECORDS[feed].time], FEEDS[feed], FEED_RECORDS[feed].time));
 
   const scanned = async (feed: TimedFeed, pair: string, from: number): Promise<number[]> => {
     const field = FEED_RECORDS[feed].time;
     const filters = [
       { field: "pair", op: "eq", value: pair },
-      { field, op: "gte", value: iso(from) },
+      { field, op: "gte", value: toIsoTime(from) },
     ];
     const { data } = z.object({ data: rowsSchema }).parse(
       await calls.query("data:query", {
@@ -97,7 +101,7 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
         order: { field, direction: "asc" },
       }),
     );
-    return data.map((row) => timeOf(row[field], FEEDS[feed], field));
+    return data.map((row) => parseRowTime(row[field], FEEDS[feed], field));
   };
 
   // Caches one scan per table, which serves all pairs of a coverage check. A later check has a later `from`, and scans
@@ -109,7 +113,7 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
   const tail = (feed: TimedFeed, from: number, key: string): Promise<ReadonlyMap<string, readonly number[]>> => {
     const kept = tails.get(feed);
     if (kept?.from === from) return kept.byPair;
-    const byPair = readTail(calls, feed, from, key);
+    const byPair = readRecentTimesByPair(calls, feed, from, key);
     tails.set(feed, { from, byPair });
     byPair.catch(() => tails.delete(feed));
     return byPair;
@@ -120,16 +124,17 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
   return {
     address: calls.address,
     now: async () => Date.now() + (await calls.clockAhead()),
-    openTimes: (pair, interval, from) => inPages(from, rowsAtOnce, (start) => openTimePage(pair, interval, start)),
-    async edges(pair, interval): Promise<CandleEdges> {
+    openTimes: (pair, interval, from) =>
+      readAllPages(from, rowsPerPage, (start) => openTimePage(pair, interval, start)),
+    async edges(pair, interval): Promise<CandleTimeRange> {
       const [oldest] = await openTimePage(pair, interval);
       const [newest] = rowsSchema.parse(
         await calls.query("bingx_candles:listByRange", { pair, interval, order: "desc", limit: 1 }),
       );
-      return { oldest, newest: newest && timeOf(newest.open_time, FEEDS.candles, "open_time") };
+      return { oldest, newest: newest && parseRowTime(newest.open_time, FEEDS.candles, "open_time") };
     },
     async times(feed, pair, from) {
-      if (FEED_RECORDS[feed].listed) return inPages(from, rowsAtOnce, (start) => listed(feed, pair, start));
+      if (FEED_RECORDS[feed].listed) return readAllPages(from, rowsPerPage, (start) => listed(feed, pair, start));
       if (!large.has(feed)) {
         try {
           return await scanned(feed, pair, from);
@@ -147,13 +152,13 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
     },
     async lockRuns() {
       const { data } = runsSchema.parse(
-        await calls.query("ingestion_runs:list", { source_type: "bingx", feed: LOCK_FEED, page_size: RUNS }),
+        await calls.query("ingestion_runs:list", { source_type: "bingx", feed: LOCK_FEED, page_size: RUNS_PAGE_SIZE }),
       );
       return data.map((run): IngestionRun => ({
         id: run.id,
         trigger: run.trigger,
         status: run.status,
-        startedAt: timeOf(run.started_at, "ingestion_runs", "started_at"),
+        startedAt: parseRowTime(run.started_at, "ingestion_runs", "started_at"),
         finished: Boolean(run.finished_at) || run.status !== "running",
         rows: (run.new_count ?? 0) + (run.updated_count ?? 0),
         error: run.error_summary ?? undefined,
@@ -166,22 +171,22 @@ export function convexMarketData(calls: ConvexCalls, adminKey?: () => Promise<st
  * Reads all pages of ascending timestamps. Each page starts at the previous page's last timestamp, so duplicates are
  * skipped.
  */
-async function inPages(
+async function readAllPages(
   from: number,
-  rowsAtOnce: number,
+  rowsPerPage: number,
   page: (start: string) => Promise<readonly number[]>,
 ): Promise<number[]> {
   const all: number[] = [];
   for (let start = from; ;) {
-    const times = await page(iso(start));
+    const times = await page(toIsoTime(start));
     const last = times.at(-1);
     for (const time of times) if (start === from || time > start) all.push(time);
-    if (times.length < rowsAtOnce || last === undefined) return all;
+    if (times.length < rowsPerPage || last === undefined) return all;
     if (last <= start)
       throw new ProblemError(
         "rows-of-one-time",
-        { time: iso(start) },
-        `${rowsAtOnce} rows and more have the time ${iso(start)}, so what follows cannot be listed`,
+        { time: toIsoTime(start) },
+        `${rowsPerPage} rows and more have the time ${toIsoTime(start)}, so what follows cannot be listed`,
       );
     start = last;
   }
@@ -191,8 +196,8 @@ async function inPages(
  * Returns the timestamps since `from` by pair, reading the table newest first. Stops at the first row created before
  * `from`, because a row is always written after its own timestamp.
  */
-async function readTail(
-  calls: ConvexCalls,
+async function readRecentTimesByPair(
+  calls: ConvexQueryClient,
   feed: TimedFeed,
   from: number,
   adminKey: string,
@@ -203,12 +208,12 @@ async function readTail(
     const { page, isDone, continueCursor }: z.infer<typeof pageSchema> = pageSchema.parse(
       await calls.query(
         "_system/cli/tableData:default",
-        { table, order: "desc", paginationOpts: { numItems: ADMIN_PAGE, cursor } },
+        { table, order: "desc", paginationOpts: { numItems: ADMIN_PAGE_SIZE, cursor } },
         { adminKey },
       ),
     );
     for (const row of page) {
-      const time = timeOf(row[field], table, field);
+      const time = parseRowTime(row[field], table, field);
       if (time < from || row.pair === undefined) continue;
       const times = byPair.get(row.pair);
       if (times) times.push(time);

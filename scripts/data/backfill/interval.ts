@@ -5,7 +5,7 @@ export const DAY_MS = 86_400_000;
  * Mean length of a Gregorian month. Both 28 and 31 days round to one such month, and two calendar months round to two.
  */
 const MONTH_MS = 30.436875 * DAY_MS;
-const UNITS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS, M: MONTH_MS };
+const UNIT_MS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS, M: MONTH_MS };
 
 /**
  * Returns the length of a candle interval in milliseconds, using the mean length for months.
@@ -17,5 +17,5 @@ export function intervalMs(interval: string): number {
     throw new RangeError(
       `"${interval}" is not a candle interval: write a number and m, h, d, w or M, for example "1m"`,
     );
-  return Number(match[1]) * UNITS[match[2]];
+  return Number(match[1]) * UNIT_MS[match[2]];
 }

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { JsonLinesFile } from "../../procedure/json-lines";
-import { lockFile } from "../../procedure/lock";
-import type { MadeCall } from "./follow";
+import { acquireLockFile } from "../../procedure/lock";
+import type { PreCallState } from "./run-polling";
 
 export const PAIR_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
 /**
@@ -17,7 +17,7 @@ export const PAIR_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed",
  */
 export type PairOutcome = (typeof PAIR_OUTCOMES)[number];
 
-const pairResult = z.object({
+const pairResultSchema = z.object({
   pair: z.string(),
   outcome: z.enum(PAIR_OUTCOMES),
   calls: z.number(),
@@ -25,7 +25,7 @@ const pairResult = z.object({
   rows: z.number(),
   note: z.string().optional(),
 });
-export type PairResult = Readonly<z.output<typeof pairResult>>;
+export type PairResult = Readonly<z.output<typeof pairResultSchema>>;
 
 /** Parameters that must match for a backfill to resume an earlier journal. */
 const scopeSchema = z.object({
@@ -46,7 +46,7 @@ const eventSchema = z.discriminatedUnion("event", [
     known: z.array(z.string()),
   }),
   z.object({ event: z.literal("called"), pair: z.string(), call: z.number(), outcome: z.string(), rows: z.number() }),
-  z.object({ event: z.literal("pair"), result: pairResult }),
+  z.object({ event: z.literal("pair"), result: pairResultSchema }),
   z.object({ event: z.literal("ended"), at: z.string() }),
 ]);
 export type JournalEvent = z.output<typeof eventSchema>;
@@ -57,7 +57,7 @@ export interface JournalState {
   /** Call and row counts so far of the incomplete pairs. */
   readonly begun: ReadonlyMap<string, { readonly calls: number; readonly rows: number }>;
   /** The call that was sent but has no recorded outcome, if any. */
-  readonly open: (MadeCall & { readonly pair: string }) | undefined;
+  readonly open: (PreCallState & { readonly pair: string }) | undefined;
 }
 
 export interface BackfillJournal {
@@ -71,9 +71,9 @@ export interface BackfillJournal {
   close(): void;
 }
 
-const LOCK = "running.pid";
+const LOCK_FILE = "running.pid";
 /** An older journal is not resumed, because the pairs that it lists as complete are out of date. */
-const RESUMED_WITHIN = Duration.hours(24);
+const MAX_RESUME_AGE = Duration.hours(24);
 
 /**
  * Opens the newest unfinished journal that has the same scope and is less than a day old, or creates a new one.
@@ -86,8 +86,8 @@ export function openJournal(
   { fresh = false, now = () => new Date() } = {},
 ): BackfillJournal {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const release = lockFile(
-    join(folder, LOCK),
+  const release = acquireLockFile(
+    join(folder, LOCK_FILE),
     (pid) =>
       `another backfill of this environment is running here (PID ${pid}). Fix: wait for it or stop it, then repeat this command to resume`,
   );
@@ -98,14 +98,14 @@ export function openJournal(
           .filter((name) => name.endsWith(".jsonl"))
           .sort()
           .reverse()
-          .map((name) => linesOf(join(folder, name)))
-          .find((lines) => continues(lines.entries(), scope, now()));
-    const lines = unfinished ?? linesOf(join(folder, `${now().toISOString().replaceAll(/[:.]/g, "-")}.jsonl`));
+          .map((name) => openJournalFile(join(folder, name)))
+          .find((lines) => isResumable(lines.entries(), scope, now()));
+    const lines = unfinished ?? openJournalFile(join(folder, `${now().toISOString().replaceAll(/[:.]/g, "-")}.jsonl`));
     if (!unfinished) lines.append({ event: "begun", at: now().toISOString(), scope });
     return {
       path: lines.path,
       resumed: unfinished !== undefined,
-      state: stateOf(unfinished?.entries() ?? []),
+      state: replayJournal(unfinished?.entries() ?? []),
       write: (event) => lines.append(event),
       close: release,
     };
@@ -116,12 +116,12 @@ export function openJournal(
 }
 
 /** Opens a journal file. Unrecognized events, such as those of another version, are skipped. */
-function linesOf(path: string): JsonLinesFile<JournalEvent> {
+function openJournalFile(path: string): JsonLinesFile<JournalEvent> {
   return new JsonLinesFile(path, (value) => eventSchema.safeParse(value).data);
 }
 
 /** Replays a journal's events to compute the backfill's progress. */
-export function stateOf(events: readonly JournalEvent[]): JournalState {
+export function replayJournal(events: readonly JournalEvent[]): JournalState {
   const done = new Map<string, PairResult>();
   const begun = new Map<string, { calls: number; rows: number }>();
   let open: JournalState["open"];
@@ -140,11 +140,11 @@ export function stateOf(events: readonly JournalEvent[]): JournalState {
   return { done: [...done.values()], begun, open };
 }
 
-function continues(events: readonly JournalEvent[], scope: BackfillScope, now: Date): boolean {
+function isResumable(events: readonly JournalEvent[], scope: BackfillScope, now: Date): boolean {
   const [first] = events;
   if (
     first?.event !== "begun" ||
-    now.getTime() - Date.parse(first.at) > RESUMED_WITHIN.milliseconds ||
+    now.getTime() - Date.parse(first.at) > MAX_RESUME_AGE.milliseconds ||
     events.some(({ event }) => event === "ended")
   )
     return false;

@@ -19,7 +19,7 @@ export interface IngestionRun {
   readonly error: string | undefined;
 }
 
-export interface CandleEdges {
+export interface CandleTimeRange {
   /** Open time of the oldest candle in epoch milliseconds, or undefined if there are no candles. */
   readonly oldest: number | undefined;
   readonly newest: number | undefined;
@@ -32,7 +32,7 @@ export interface MarketData {
   now(): Promise<number>;
   /** Returns the open times of the candles since `from`, in ascending order. */
   openTimes(pair: string, interval: string, from: number): Promise<readonly number[]>;
-  edges(pair: string, interval: string): Promise<CandleEdges>;
+  edges(pair: string, interval: string): Promise<CandleTimeRange>;
   /** Returns the timestamps of a feed's rows since `from`, in ascending order. */
   times(feed: Exclude<Feed, "candles">, pair: string, from: number): Promise<readonly number[]>;
   /** Returns the recent runs that took the app's ingest lock, newest first. */

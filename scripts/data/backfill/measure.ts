@@ -7,14 +7,21 @@ import type { Side } from "../../systems/sides";
 import { Unreachable } from "../../systems/http";
 import { silentProgress, type Progress } from "../../command/progress";
 import { worstVerdict } from "../../command/verdict";
-import { AHEAD_MS, assessCandles, assessTimes, windowOf, type CoverageSettings, type Reading } from "./assess";
+import {
+  MAX_CLOCK_AHEAD_MS,
+  assessCandles,
+  assessTimedFeed,
+  coverageWindow,
+  type CoverageSettings,
+  type TimestampReading,
+} from "./assess";
 import type { MarketData } from "./market-data";
 import { type CoverageCell, type CoverageReport } from "./report";
 
 /**
  * After this many consecutive connection failures, the database counts as down and the remaining queries are skipped.
  */
-const UNREACHABLE_IN_A_ROW = 3;
+const MAX_CONSECUTIVE_FAILURES = 3;
 
 export interface MeasureOptions {
   /** Name of the environment, for the report. */
@@ -44,38 +51,38 @@ export async function measureCoverage(
   const began = performance.now();
   const elapsed = (): number => performance.now() - began;
   let unreachable = 0;
-  const read = async (ask: () => Promise<readonly number[]>): Promise<Reading> => {
+  const read = async (query: () => Promise<readonly number[]>): Promise<TimestampReading> => {
     signal?.throwIfAborted();
-    if (unreachable >= UNREACHABLE_IN_A_ROW) return { unread: "not queried: Convex stopped responding" };
+    if (unreachable >= MAX_CONSECUTIVE_FAILURES) return { unread: "not queried: Convex stopped responding" };
     try {
-      const times = await ask();
+      const times = await query();
       unreachable = 0;
       // Ignore rows that arrived during the measurement, so that all pairs are judged at the same instant.
       const present = now + elapsed();
-      return times.filter((time) => time <= now || time > present + AHEAD_MS);
+      return times.filter((time) => time <= now || time > present + MAX_CLOCK_AHEAD_MS);
     } catch (error) {
       signal?.throwIfAborted();
       if (error instanceof Unreachable) unreachable += 1;
       return { unread: `could not be read: ${(error as Error).message}` };
     }
   };
-  const look = async (pair: string, feed: Feed): Promise<CoverageCell> => {
+  const measureCell = async (pair: string, feed: Feed): Promise<CoverageCell> => {
     if (feed !== "candles") {
-      const times = await read(() => data.times(feed, pair, windowOf(feed, settings, now).from));
-      return assessTimes(pair, feed, times, settings, now);
+      const times = await read(() => data.times(feed, pair, coverageWindow(feed, settings, now).from));
+      return assessTimedFeed(pair, feed, times, settings, now);
     }
-    const readings = new Map<string, Reading>();
+    const readings = new Map<string, TimestampReading>();
     for (const interval of settings.intervals)
       readings.set(
         interval,
-        await read(() => data.openTimes(pair, interval, windowOf(feed, settings, now, interval).from)),
+        await read(() => data.openTimes(pair, interval, coverageWindow(feed, settings, now, interval).from)),
       );
     return assessCandles(pair, readings, settings, now);
   };
   try {
     for (const pair of pairs) {
       for (const feed of FEED_NAMES) {
-        cells.push(await look(pair, feed));
+        cells.push(await measureCell(pair, feed));
         step.advance(1);
       }
     }

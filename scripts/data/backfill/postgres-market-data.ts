@@ -6,10 +6,10 @@ import { FEED_RECORDS, FEEDS } from "../../../contracts/markets";
 import type { MarketData } from "./market-data";
 import type { SqlDatabase } from "../../systems/legacy/psql";
 
-type Times = ReadonlyMap<string, readonly number[]>;
+type TimesByPair = ReadonlyMap<string, readonly number[]>;
 
-const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
-const inMs = (time: string): string => `round(extract(epoch FROM ${time}) * 1000)`;
+const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+const epochMsSql = (time: string): string => `round(extract(epoch FROM ${time}) * 1000)`;
 
 /**
  * Creates a market data reader backed by Postgres.
@@ -17,39 +17,39 @@ const inMs = (time: string): string => `round(extract(epoch FROM ${time}) * 1000
  * @param runs reads the ingestion runs, which remain in Convex
  */
 export function postgresMarketData(
-  { address, query: askAsIs }: SqlDatabase,
+  { address, query: rawQuery }: SqlDatabase,
   pairs: readonly string[],
   { lockRuns }: Pick<MarketData, "lockRuns">,
 ): MarketData {
   /** Runs a query, treating a missing table as empty: the app creates its tables on first write. */
-  const ask: SqlDatabase["query"] = (sql) =>
-    askAsIs(sql).catch((error: Error) => {
+  const queryOrEmpty: SqlDatabase["query"] = (sql) =>
+    rawQuery(sql).catch((error: Error) => {
       if (/relation "\w+" does not exist/.test(error.message)) return [];
       throw error;
     });
   /** Caches the latest query result of each table and interval. */
-  const looks = new Map<string, { readonly from: number; readonly times: Promise<Times> }>();
-  const since = async (from: number, table: string, time: string, interval?: string): Promise<Times> => {
+  const cache = new Map<string, { readonly from: number; readonly times: Promise<TimesByPair> }>();
+  const since = async (from: number, table: string, time: string, interval?: string): Promise<TimesByPair> => {
     const series = `${table} ${interval ?? ""}`;
-    const kept = looks.get(series);
+    const kept = cache.get(series);
     if (kept?.from === from) return kept.times;
-    const only = interval === undefined ? "" : ` AND interval = ${literal(interval)}`;
-    const times = ask(
-      `SELECT DISTINCT pair, ${inMs(time)} FROM ${table} WHERE pair IN (${pairs.map(literal).join(", ")})${only} AND ${time} >= to_timestamp(${from / 1_000}) ORDER BY 2`,
-    ).then(byPair);
-    looks.set(series, { from, times });
-    times.catch(() => looks.delete(series));
+    const only = interval === undefined ? "" : ` AND interval = ${sqlLiteral(interval)}`;
+    const times = queryOrEmpty(
+      `SELECT DISTINCT pair, ${epochMsSql(time)} FROM ${table} WHERE pair IN (${pairs.map(sqlLiteral).join(", ")})${only} AND ${time} >= to_timestamp(${from / 1_000}) ORDER BY 2`,
+    ).then(groupTimesByPair);
+    cache.set(series, { from, times });
+    times.catch(() => cache.delete(series));
     return times;
   };
   const candles = FEED_RECORDS.candles.time;
   return {
     address,
     lockRuns,
-    now: async () => Number((await ask(`SELECT ${inMs("clock_timestamp()")}`))[0]),
+    now: async () => Number((await queryOrEmpty(`SELECT ${epochMsSql("clock_timestamp()")}`))[0]),
     openTimes: async (pair, interval, from) => (await since(from, FEEDS.candles, candles, interval)).get(pair) ?? [],
     async edges(pair, interval) {
-      const [line = "|"] = await ask(
-        `SELECT ${inMs(`min(${candles})`)}, ${inMs(`max(${candles})`)} FROM ${FEEDS.candles} WHERE pair = ${literal(pair)} AND interval = ${literal(interval)}`,
+      const [line = "|"] = await queryOrEmpty(
+        `SELECT ${epochMsSql(`min(${candles})`)}, ${epochMsSql(`max(${candles})`)} FROM ${FEEDS.candles} WHERE pair = ${sqlLiteral(pair)} AND interval = ${sqlLiteral(interval)}`,
       );
       const [oldest, newest] = line.split("|").map((ms) => (ms === "" ? undefined : Number(ms)));
       return { oldest, newest };
@@ -58,7 +58,7 @@ export function postgresMarketData(
   };
 }
 
-function byPair(lines: readonly string[]): Times {
+function groupTimesByPair(lines: readonly string[]): TimesByPair {
   const times = new Map<string, number[]>();
   for (const line of lines) {
     const [pair, ms] = line.split("|");

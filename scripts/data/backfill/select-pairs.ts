@@ -4,7 +4,7 @@ import type { Environment } from "../../../environments/schema";
 import { parseList } from "../../command/options";
 
 /** Normalizes a pair's name for comparison, ignoring case and dashes. */
-const token = (pair: string): string => pair.replace(/-/g, "").toUpperCase();
+const normalizePair = (pair: string): string => pair.replace(/-/g, "").toUpperCase();
 
 /**
  * Returns the named pairs (by default the crypto section), plus the gold section if requested. The result has no
@@ -19,12 +19,14 @@ export function selectPairs(
   const named = pairs === undefined ? undefined : parseList(pairs);
   if (named?.length === 0)
     throw new Error(`--pairs names no pair; write for example --pairs ${markets.crypto.slice(0, 2).join(",")}`);
-  const unknown = named?.filter((pair) => !catalog.some((known) => token(known) === token(pair))) ?? [];
+  const unknown = named?.filter((pair) => !catalog.some((known) => normalizePair(known) === normalizePair(pair))) ?? [];
   if (unknown.length > 0)
     throw new Error(
       `${unknown.join(", ")} ${unknown.length === 1 ? "is" : "are"} not in the market catalog, ` +
         `so nothing ingests ${unknown.length === 1 ? "it" : "them"}; there are ${catalog.join(", ")} (markets in the environment)`,
     );
-  const chosen = named ? named.map((pair) => catalog.find((known) => token(known) === token(pair))!) : markets.crypto;
+  const chosen = named
+    ? named.map((pair) => catalog.find((known) => normalizePair(known) === normalizePair(pair))!)
+    : markets.crypto;
   return [...new Set([...chosen, ...(gold ? markets.gold : [])])];
 }

@@ -11,46 +11,46 @@ export interface Window {
   readonly now: number;
 }
 
-const iso = (ms: number): string => new Date(ms).toISOString();
+const toIsoTime = (ms: number): string => new Date(ms).toISOString();
 /** Sorts timestamps in ascending order and removes duplicates. */
-const sorted = (times: readonly number[]): number[] => [...new Set(times)].sort((a, b) => a - b);
+const sortUnique = (times: readonly number[]): number[] => [...new Set(times)].sort((a, b) => a - b);
 
 /**
  * Finds the candles that are missing from the window, given their open times. The newest closed candle may be up to
  * `lateMs` late, and the currently open candle may be absent.
  */
-export function candleSeries(
+export function analyzeCandleSeries(
   interval: string,
   opens: readonly number[],
   { from, now }: Window,
   lateMs: number,
 ): Series & { readonly missing: number } {
   const step = intervalMs(interval);
-  const times = sorted(opens.filter((open) => open >= from));
+  const times = sortUnique(opens.filter((open) => open >= from));
   const gaps: Gap[] = [];
   let [gapCount, missing, longest] = [0, 0, 0];
-  const look = (a: number, b: number, count: number): void => {
+  const recordGap = (a: number, b: number, count: number): void => {
     longest = Math.max(longest, b - a);
     if (count <= 0) return;
     gapCount += 1;
     missing += count;
-    if (gaps.length < MAX_GAPS) gaps.push({ from: iso(a), to: iso(b), missing: count });
+    if (gaps.length < MAX_GAPS) gaps.push({ from: toIsoTime(a), to: toIsoTime(b), missing: count });
   };
   // At the window's start, count only whole intervals: the candle that was open then started before the window.
   for (const [index, open] of times.entries())
-    look(
+    recordGap(
       index === 0 ? from : times[index - 1],
       open,
       index === 0 ? Math.floor((open - from) / step) : Math.round((open - times[index - 1]) / step) - 1,
     );
   const last = times.at(-1);
-  if (last === undefined) look(from, now, Math.floor((now - from) / step));
-  else look(last, Math.max(now, last), now - (last + step) > lateMs ? Math.floor((now - last) / step) - 1 : 0);
+  if (last === undefined) recordGap(from, now, Math.floor((now - from) / step));
+  else recordGap(last, Math.max(now, last), now - (last + step) > lateMs ? Math.floor((now - last) / step) - 1 : 0);
   return {
     interval,
     rows: times.length,
-    oldest: times.length > 0 ? iso(times[0]) : undefined,
-    newest: last === undefined ? undefined : iso(last),
+    oldest: times.length > 0 ? toIsoTime(times[0]) : undefined,
+    newest: last === undefined ? undefined : toIsoTime(last),
     gaps,
     gapCount,
     missing,
@@ -59,9 +59,9 @@ export function candleSeries(
 }
 
 /** Finds every period longer than `maxSilenceMs` without a row, for a feed that has no fixed interval. */
-export function timeSeries(times: readonly number[], { from, now }: Window, maxSilenceMs: number): Series {
+export function analyzeTimeSeries(times: readonly number[], { from, now }: Window, maxSilenceMs: number): Series {
   const inWindow = times.filter((time) => time >= from);
-  const moments = sorted(inWindow);
+  const moments = sortUnique(inWindow);
   const gaps: Gap[] = [];
   let [gapCount, longest] = [0, 0];
   for (const [index, end] of [...moments, Math.max(now, moments.at(-1) ?? now)].entries()) {
@@ -69,12 +69,12 @@ export function timeSeries(times: readonly number[], { from, now }: Window, maxS
     longest = Math.max(longest, end - begin);
     if (end - begin <= maxSilenceMs) continue;
     gapCount += 1;
-    if (gaps.length < MAX_GAPS) gaps.push({ from: iso(begin), to: iso(end) });
+    if (gaps.length < MAX_GAPS) gaps.push({ from: toIsoTime(begin), to: toIsoTime(end) });
   }
   return {
     rows: inWindow.length,
-    oldest: moments.length > 0 ? iso(moments[0]) : undefined,
-    newest: moments.length > 0 ? iso(moments.at(-1)!) : undefined,
+    oldest: moments.length > 0 ? toIsoTime(moments[0]) : undefined,
+    newest: moments.length > 0 ? toIsoTime(moments.at(-1)!) : undefined,
     gaps,
     gapCount,
     longestSilenceMs: longest,
@@ -82,7 +82,7 @@ export function timeSeries(times: readonly number[], { from, now }: Window, maxS
 }
 
 /** Formats a duration with at most two units: "4 d 3 h", "2 min 5 s", "0.4 s". */
-export function lengthText(ms: number): string {
+export function formatTimeSpan(ms: number): string {
   const units: readonly (readonly [string, number])[] = [
     ["d", DAY_MS],
     ["h", 3_600_000],

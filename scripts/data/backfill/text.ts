@@ -3,41 +3,47 @@ import type { Environment } from "../../../environments/schema";
 import { FEED_NAMES } from "../../../contracts/markets";
 import { pluralize, formatColumns } from "../../command/format";
 import { type CoverageCell, type CoverageReport, type CoverageVerdict } from "./report";
-import { lengthText } from "./series";
+import { formatTimeSpan } from "./series";
 
-const WORDS: Readonly<Record<CoverageVerdict, string>> = { pass: "pass", fail: "FAIL", inconclusive: "unknown" };
+const VERDICT_LABELS: Readonly<Record<CoverageVerdict, string>> = {
+  pass: "pass",
+  fail: "FAIL",
+  inconclusive: "unknown",
+};
 
 /**
  * Describes the market data store for messages.
  * @param address Convex's URL, or a description of another store
  */
-export const storeAt = (address: string): string => (/^https?:/.test(address) ? `Convex at ${address}` : address);
+export const describeStore = (address: string): string => (/^https?:/.test(address) ? `Convex at ${address}` : address);
 
 /**
  * Formats the report as a table with one row per pair and feed. Candle intervals are summed; the reasons below the
  * table name their gaps.
  */
-export function textCoverage(report: CoverageReport, settings: Environment["coverage"]): string {
+export function formatCoverage(report: CoverageReport, settings: Environment["coverage"]): string {
   const { cells, pairs } = report;
-  const rows = cells.map((cell) => [cell.pair, cell.feed, WORDS[cell.verdict], ...figures(cell)]);
+  const rows = cells.map((cell) => [cell.pair, cell.feed, VERDICT_LABELS[cell.verdict], ...formatCellStatistics(cell)]);
   const header = ["pair", "feed", "verdict", "rows", "oldest", "newest", "gaps", "longest silence"];
   const notPassed = cells.filter(({ verdict }) => verdict !== "pass");
   const count = (verdict: CoverageVerdict): number => cells.filter((cell) => cell.verdict === verdict).length;
   return [
-    `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ${report.at}, by ${report.side}'s ${storeAt(report.convex)}`,
-    `Counted: candles (${settings.intervals.join(", ")}) and funding rates of the last ${lengthText(settings.history.milliseconds)}, the others of the last ${lengthText(settings.live.milliseconds)}.`,
+    `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ${report.at}, by ${report.side}'s ${describeStore(report.convex)}`,
+    `Counted: candles (${settings.intervals.join(", ")}) and funding rates of the last ${formatTimeSpan(settings.history.milliseconds)}, the others of the last ${formatTimeSpan(settings.live.milliseconds)}.`,
     "",
     ...formatColumns([header, ...rows], (column) => header[column] === "rows"),
     "",
     ...notPassed.flatMap((cell) =>
-      cell.reasons.map((reason) => `${WORDS[cell.verdict]}  ${cell.pair} ${cell.feed} (${cell.table}): ${reason}`),
+      cell.reasons.map(
+        (reason) => `${VERDICT_LABELS[cell.verdict]}  ${cell.pair} ${cell.feed} (${cell.table}): ${reason}`,
+      ),
     ),
     ...(notPassed.length > 0 ? [""] : []),
-    `${count("pass")} of ${cells.length} pass, ${count("fail")} fail, ${count("inconclusive")} could not be judged: ${WORDS[report.verdict]}`,
+    `${count("pass")} of ${cells.length} pass, ${count("fail")} fail, ${count("inconclusive")} could not be judged: ${VERDICT_LABELS[report.verdict]}`,
   ].join("\n");
 }
 
-function figures({ series }: CoverageCell): string[] {
+function formatCellStatistics({ series }: CoverageCell): string[] {
   if (series.length === 0) return ["-", "-", "-", "-", "-"];
   const sum = (of: (one: CoverageCell["series"][number]) => number): number =>
     series.reduce((total, one) => total + of(one), 0);
@@ -46,14 +52,14 @@ function figures({ series }: CoverageCell): string[] {
   const gaps = sum((one) => one.gapCount);
   return [
     String(sum(({ rows }) => rows)),
-    minute(times("oldest")[0]),
-    minute(times("newest").at(-1)),
+    formatTimestamp(times("oldest")[0]),
+    formatTimestamp(times("newest").at(-1)),
     gaps === 0 ? "none" : missing === undefined ? String(gaps) : `${gaps} (${missing} missing)`,
     // For candles, show the shortest interval's longest gap. For a long interval, that figure is merely the interval's
     // length.
-    lengthText(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
+    formatTimeSpan(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
   ];
 }
 
-const minute = (time: string | undefined): string =>
+const formatTimestamp = (time: string | undefined): string =>
   time === undefined ? "-" : `${time.slice(0, 19).replace("T", " ")}Z`;

@@ -1,6 +1,6 @@
 /** Verifies the checksum of each model artefact that a Convex row references, where its bytes are accessible. */
 import { createHash } from "node:crypto";
-import type { Fields } from "../../systems/convex/values";
+import type { ConvexDocument } from "../../systems/convex/values";
 
 /** Tables whose rows reference a model artefact: model_artifacts stores it, and agent_versions uses it. */
 export const ARTIFACT_TABLES = ["model_artifacts", "agent_versions"] as const;
@@ -32,11 +32,11 @@ export type ArtifactVerdict =
  * (artifact_base64), in Convex's storage (convex://storage/<id>, or the file's URL), or outside Convex, where they
  * cannot be checked.
  */
-export function checkArtifact(row: Fields, files: ArtifactFiles): ArtifactVerdict {
-  const uri = text(row.artifact_uri);
-  const inline = text(row.artifact_base64);
+export function checkArtifact(row: ConvexDocument, files: ArtifactFiles): ArtifactVerdict {
+  const uri = nonEmptyString(row.artifact_uri);
+  const inline = nonEmptyString(row.artifact_base64);
   if (uri === undefined && inline === undefined) return { verdict: "none" };
-  const checksum = text(row.artifact_checksum)?.toLowerCase();
+  const checksum = nonEmptyString(row.artifact_checksum)?.toLowerCase();
   const size =
     row.artifact_size_bytes === undefined || row.artifact_size_bytes === null
       ? undefined
@@ -44,7 +44,7 @@ export function checkArtifact(row: Fields, files: ArtifactFiles): ArtifactVerdic
 
   if (inline !== undefined) {
     const bytes = Buffer.from(inline, "base64");
-    return judge(
+    return verifyChecksumAndSize(
       { sha256: createHash("sha256").update(bytes).digest("base64"), size: bytes.length },
       checksum,
       size,
@@ -59,7 +59,7 @@ export function checkArtifact(row: Fields, files: ArtifactFiles): ArtifactVerdic
       return named !== undefined
         ? { verdict: "damaged", why: `${uri} is not among the stored files` }
         : { verdict: "uncheckable", why: `${uri} points to another instance's storage` };
-    return judge(file, checksum, size, `the stored file ${named ?? addressed}`);
+    return verifyChecksumAndSize(file, checksum, size, `the stored file ${named ?? addressed}`);
   }
   if (uri!.startsWith("timescale://"))
     return { verdict: "uncheckable", why: `${uri} is kept in Postgres, outside of Convex (TIMESCALE_RL_OPS_ENABLED)` };
@@ -68,7 +68,7 @@ export function checkArtifact(row: Fields, files: ArtifactFiles): ArtifactVerdic
   return { verdict: "uncheckable", why: `${uri} is outside of Convex` };
 }
 
-function judge(
+function verifyChecksumAndSize(
   file: FetchedFile,
   checksum: string | undefined,
   size: number | undefined,
@@ -83,6 +83,6 @@ function judge(
   return { verdict: "whole" };
 }
 
-function text(value: Fields[string]): string | undefined {
+function nonEmptyString(value: ConvexDocument[string]): string | undefined {
   return typeof value === "string" && value !== "" ? value : undefined;
 }

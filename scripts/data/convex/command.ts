@@ -12,15 +12,15 @@ import { SIDES, type Side } from "../../systems/sides";
 import { validateSnapshot } from "../snapshot/validate";
 import { secretStoreName } from "../../systems/secret-store";
 import { adminKeyStore, type AdminKeyStore } from "../../systems/convex/admin-key-store";
-import { validateFileAgainst } from "./against-file";
+import { compareFileWithSide } from "./file-comparison";
 import { ConvexFailure } from "../../systems/convex/api";
 import { convexAccess } from "../../systems/convex/access";
-import { explain } from "./explain";
+import { explainConvexError } from "./error-hints";
 import { exportSnapshot } from "./export";
-import { importByCli, importSnapshot, type TargetContents } from "../../systems/convex/import";
+import { importSnapshotWithCli, importSnapshot, type TargetContents } from "../../systems/convex/import";
 import { CLOSED_SUMMARY, closeRunningRuns, type ClosedRuns } from "./runs";
-import { dataFolder, openSide, type ConvexDependencies } from "./sides";
-import { textAgainst, textContents, textProblems, textSnapshot } from "./text";
+import { dataFolder, createConvexClients, type ConvexDependencies } from "./sides";
+import { formatComparison, formatTargetContents, formatSnapshotProblems, formatSnapshotSummary } from "./text";
 
 export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
   /** Opens the store of Convex's admin key. @default the environment's secret store */
@@ -52,7 +52,7 @@ interface ImportFlags {
 export function convexCommands(environment: () => Environment, io: ConvexCommandDependencies = {}): Command[] {
   const { keys = adminKeyStore, access: open = convexAccess } = io;
   const run = createActionFactory(environment, io, {
-    explain,
+    explain: explainConvexError,
     interrupt: { result: "Interrupted. Run the same command again: it resumes where that is possible." },
   });
   const convexOf = ({ signal, say }: CommandContext): ConvexDependencies => ({ signal, say, access: io.access });
@@ -70,12 +70,12 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      `${CREDENTIALS}\n\nExit status: 0 valid snapshot, 1 invalid snapshot, 2 export failed, 130 interrupted.`,
+      `${CREDENTIALS_HELP}\n\nExit status: 0 valid snapshot, 1 invalid snapshot, 2 export failed, 130 interrupted.`,
     )
     .action(
       run(async (task, { from, out, withoutFiles }: ExportFlags) => {
         const { env, connection, progress, signal, now, printResult } = task;
-        const { instance, cli } = await openSide(connection, from, convexOf(task));
+        const { instance, cli } = await createConvexClients(connection, from, convexOf(task));
         await instance.version();
         const time = now()
           .toISOString()
@@ -87,7 +87,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         printResult(
           { environment: env.name, side: from, ...report },
           () =>
-            `${textSnapshot(report)}${problems.length > 0 ? `\nThe file was written, but is invalid:\n${textProblems(problems)}` : ""}`,
+            `${formatSnapshotSummary(report)}${problems.length > 0 ? `\nThe file was written, but is invalid:\n${formatSnapshotProblems(problems)}` : ""}`,
         );
         return problems.length > 0 ? EXIT.failed : EXIT.ok;
       }),
@@ -114,7 +114,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      `${CREDENTIALS}\n${IMPORT_NOTES}\n\nExit status: 0 the target matches the snapshot, 1 mismatch or refused, 2 error, 130 interrupted.`,
+      `${CREDENTIALS_HELP}\n${IMPORT_NOTES}\n\nExit status: 0 the target matches the snapshot, 1 mismatch or refused, 2 error, 130 interrupted.`,
     )
     .action(
       run(async (task, file: string, options: ImportFlags) => {
@@ -129,17 +129,17 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         if (report.problems.length > 0) {
           printResult(
             { environment: env.name, side: to, imported: false, snapshot: report },
-            () => `Nothing was imported: ${file} is invalid.\n${textProblems(report.problems)}`,
+            () => `Nothing was imported: ${file} is invalid.\n${formatSnapshotProblems(report.problems)}`,
           );
           return EXIT.failed;
         }
-        const { instance, cli } = await openSide(connection, to, convexOf(task));
+        const { instance, cli } = await createConvexClients(connection, to, convexOf(task));
         await instance.version();
         const mayReplace = (contents: TargetContents): void => {
           if (!options.replaceEverything && (contents.tables.length > 0 || contents.hasFiles))
             throw new UserError(
               `Convex of ${to} at ${instance.access.address} is not empty, and an import replaces everything. ` +
-                `It has ${textContents(contents)}. ` +
+                `It has ${formatTargetContents(contents)}. ` +
                 `Nothing was changed.\nFix: add --replace-everything to discard this data; to keep a copy first: ` +
                 `gvfx data export --from ${to}`,
             );
@@ -147,14 +147,14 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const recordFolder = dataFolder(env, "imports");
         const { imported, runs } = await withClaim({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
-            ? await importByCli(instance, cli, file, { mayReplace, progress })
+            ? await importSnapshotWithCli(instance, cli, file, { mayReplace, progress })
             : await importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, log: say }),
           runs: options.leaveRuns ? undefined : await closeRunningRuns(instance),
         }));
-        const against = await validateFileAgainst(connection, report, to, { ...convexOf(task), progress });
+        const against = await compareFileWithSide(connection, report, to, { ...convexOf(task), progress });
         printResult(
           { environment: env.name, side: to, imported: true, ...(imported ? { import: imported } : {}), runs, against },
-          () => [textAgainst(against, to), ...(runs ? [textRuns(runs)] : [])].join("\n"),
+          () => [formatComparison(against, to), ...(runs ? [formatClosedRuns(runs)] : [])].join("\n"),
         );
         return against.problems.length > 0 || (runs?.withoutId.length ?? 0) > 0 ? EXIT.failed : EXIT.ok;
       }),
@@ -165,12 +165,12 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     .addOption(side("--on <side>", "which side's Convex"))
     .addOption(yesOption())
     .option("--json", "print the result as JSON", false)
-    .addHelpText("after", `${CREDENTIALS}\n\nExit status: 0 all closed, 1 some could not be closed, 2 error.`)
+    .addHelpText("after", `${CREDENTIALS_HELP}\n\nExit status: 0 all closed, 1 some could not be closed, 2 error.`)
     .action(
       run(async (task, { on, yes }: { readonly on: Side; readonly yes: boolean }) => {
-        const { instance } = await openSide(task.connection, on, convexOf(task));
+        const { instance } = await createConvexClients(task.connection, on, convexOf(task));
         const runs = await withClaim({ ...task, yes }, "import", () => closeRunningRuns(instance));
-        task.printResult({ environment: task.env.name, side: on, ...runs }, () => textRuns(runs));
+        task.printResult({ environment: task.env.name, side: on, ...runs }, () => formatClosedRuns(runs));
         return runs.withoutId.length > 0 ? EXIT.failed : EXIT.ok;
       }),
     );
@@ -184,7 +184,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     )
     .option("--store", "write it to the secret store, so its readers need no access to the instance secret", false)
     .option("--show", "print the key to standard output", false)
-    .addHelpText("after", `${CREDENTIALS}\n\nExit status: 0 Convex accepts the key, 1 Convex rejects it, 2 error.`)
+    .addHelpText("after", `${CREDENTIALS_HELP}\n\nExit status: 0 Convex accepts the key, 1 Convex rejects it, 2 error.`)
     .action(
       run(async (task, { side: of, store, show }: AdminKeyFlags) => {
         const { connection, say, logError, write } = task;
@@ -206,7 +206,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
               : `The admin key was computed from INSTANCE_SECRET. It is not stored in ${storeName}; --store does that.`,
           );
         if (show) write(key);
-        const { instance } = await openSide(connection, of, {
+        const { instance } = await createConvexClients(connection, of, {
           ...convexOf(task),
           access: () => ({ ...access, adminKey: async () => key }),
         });
@@ -230,7 +230,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
   return [exportCommand, importCommand, closeRuns, adminKey];
 }
 
-function textRuns({ closed, withoutId }: ClosedRuns): string {
+function formatClosedRuns({ closed, withoutId }: ClosedRuns): string {
   const left =
     withoutId.length > 0
       ? `\n${withoutId.length} runs stay open, because they have no id that the app can close them by: ${withoutId.slice(0, 5).join(", ")}`
@@ -239,7 +239,7 @@ function textRuns({ closed, withoutId }: ClosedRuns): string {
   return `Ingestion runs closed: ${closed}. They were still marked as running ("${CLOSED_SUMMARY}").${left}`;
 }
 
-const CREDENTIALS = `
+const CREDENTIALS_HELP = `
 The platform's admin key comes from the secret store, with NOMAD_TOKEN (the cutover operator's to read, the operator's
 to store) or, with Vault, VAULT_TOKEN and VAULT_CACERT. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or the output of
 legacy.commands.convexAdminKey over SSH. The lab needs no credentials.`;

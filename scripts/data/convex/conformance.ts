@@ -8,17 +8,17 @@ import { openSnapshot } from "../snapshot/open";
 import type { Problem, SnapshotReport } from "../snapshot/types";
 import { validateSnapshot } from "../snapshot/validate";
 import { computeAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
-import { validateAgainst } from "./against";
+import { compareWithInstance } from "./comparison";
 import { ConvexFailure } from "../../systems/convex/api";
 import { convexCli } from "../../systems/convex/cli";
 import type { ConvexAccess } from "../../systems/convex/access";
 import { exportSnapshot } from "./export";
-import { importByCli, importSnapshot, targetContents } from "../../systems/convex/import";
+import { importSnapshotWithCli, importSnapshot, readTargetContents } from "../../systems/convex/import";
 import { ConvexInstance } from "../../systems/convex/instance";
 
 /** Test data set. It contains every Convex value type, and is large enough for a three-part upload. */
 const DATASET = { seed: 20_261_223, bytes: 12 * 2 ** 20, files: 12 };
-const VARIABLE = "GVFX_CONFORMANCE";
+const TEST_VARIABLE_NAME = "GVFX_CONFORMANCE";
 
 export interface ConformanceOptions {
   /** Folder for the checks' working files. */
@@ -31,7 +31,7 @@ export interface ConformanceOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface Conformity {
+export interface ConformanceResult {
   readonly what: string;
   /** How Convex deviated from the expected behaviour, or undefined if the check passed. */
   readonly differs: string | undefined;
@@ -41,15 +41,15 @@ export interface Conformity {
  * Runs the conformance checks in order, and yields each result.
  * @throws Error if the instance already has data, because the checks would replace all of it
  */
-export async function* conformity(
+export async function* runConformanceChecks(
   access: ConvexAccess,
   { folder, functions, secret, variables, signal }: ConformanceOptions,
-): AsyncGenerator<Conformity> {
+): AsyncGenerator<ConformanceResult> {
   const instance = new ConvexInstance(access, { signal });
   const cli = convexCli(access, { variables, signal });
   const file = (name: string): string => join(folder, name);
 
-  const { tables, hasFiles } = await targetContents(instance);
+  const { tables, hasFiles } = await readTargetContents(instance);
   if (tables.length > 0 || hasFiles)
     throw new ProblemError(
       "has-data",
@@ -59,14 +59,14 @@ export async function* conformity(
         `Fix: start a dedicated instance, with an empty volume`,
     );
 
-  yield difference("another admin key is refused", async () => {
+  yield runCheck("another admin key is refused", async () => {
     const key = await access.adminKey();
     const other = { ...access, adminKey: async () => key.replace(/.$/, (last) => (last === "0" ? "1" : "0")) };
     const answer = await new ConvexInstance(other, { signal }).tables().catch((error: unknown) => error);
-    return answer instanceof ConvexFailure && answer.reason === "key-refused" ? undefined : shown(answer);
+    return answer instanceof ConvexFailure && answer.reason === "key-refused" ? undefined : describeValue(answer);
   });
   if (secret !== undefined)
-    yield difference("an admin key computed from the instance secret is accepted", async () => {
+    yield runCheck("an admin key computed from the instance secret is accepted", async () => {
       const key = computeAdminKey(await access.instanceName(), parseInstanceSecret(secret));
       await new ConvexInstance({ ...access, adminKey: async () => key }, { signal }).tables();
       return undefined;
@@ -75,53 +75,57 @@ export async function* conformity(
   await writeDataset(file("set.zip"), DATASET);
   const set = await validateSnapshot(file("set.zip"));
   const documents = set.tables.reduce((sum, table) => sum + table.documents, 0);
-  yield difference("a snapshot is imported in parts of 5 MiB, and every document written", async () => {
+  yield runCheck("a snapshot is imported in parts of 5 MiB, and every document written", async () => {
     const { written } = await importSnapshot(instance, set, { recordFolder: file("uploads"), signal });
     return written === documents ? undefined : `${written} of ${documents} documents`;
   });
-  yield difference("counts, documents and stored files are those of the snapshot", () => against(set, instance));
-  yield difference("an export passes every check of a snapshot, and is the same to the byte", async () => {
+  yield runCheck("counts, documents and stored files are those of the snapshot", () =>
+    describeInstanceMismatch(set, instance),
+  );
+  yield runCheck("an export passes every check of a snapshot, and is the same to the byte", async () => {
     await exportSnapshot(instance, cli, file("there.zip"), { signal });
     const { problems } = await validateSnapshot(file("there.zip"));
-    return listed(problems) ?? (await changed(file("set.zip"), file("there.zip")));
+    return summarizeProblems(problems) ?? (await describeSnapshotDiff(file("set.zip"), file("there.zip")));
   });
-  yield difference("that export is imported by the convex CLI, and nothing is lost", async () => {
-    await importByCli(instance, cli, file("there.zip"), {});
-    return against(set, instance);
+  yield runCheck("that export is imported by the convex CLI, and nothing is lost", async () => {
+    await importSnapshotWithCli(instance, cli, file("there.zip"), {});
+    return describeInstanceMismatch(set, instance);
   });
-  yield difference("environment variables are kept, including multi-line values", async () => {
+  yield runCheck("environment variables are kept, including multi-line values", async () => {
     const value = "one 'two'\n$three = \"four\"";
-    await cli.setEnvironment({ [VARIABLE]: value });
-    const kept = (await cli.environment())[VARIABLE];
-    await cli.removeEnvironment(VARIABLE);
-    const left = (await cli.environment())[VARIABLE];
-    return kept === value && left === undefined ? undefined : `${shown(kept)}, and after its removal ${shown(left)}`;
+    await cli.setEnvironment({ [TEST_VARIABLE_NAME]: value });
+    const kept = (await cli.environment())[TEST_VARIABLE_NAME];
+    await cli.removeEnvironment(TEST_VARIABLE_NAME);
+    const left = (await cli.environment())[TEST_VARIABLE_NAME];
+    return kept === value && left === undefined
+      ? undefined
+      : `${describeValue(kept)}, and after its removal ${describeValue(left)}`;
   });
-  yield difference("functions and a schema are deployed beside the data, which stays", async () => {
+  yield runCheck("functions and a schema are deployed beside the data, which stays", async () => {
     await cli.deploy(functions);
-    return against(set, instance);
+    return describeInstanceMismatch(set, instance);
   });
 }
 
 /** Runs one conformance check. An exception counts as a deviation. */
-async function difference(what: string, look: () => Promise<string | undefined>): Promise<Conformity> {
+async function runCheck(what: string, check: () => Promise<string | undefined>): Promise<ConformanceResult> {
   try {
-    return { what, differs: await look() };
+    return { what, differs: await check() };
   } catch (error) {
     return { what, differs: (error as Error).message };
   }
 }
 
-async function against(set: SnapshotReport, instance: ConvexInstance): Promise<string | undefined> {
+async function describeInstanceMismatch(set: SnapshotReport, instance: ConvexInstance): Promise<string | undefined> {
   const snapshot = await openSnapshot(set.path);
   try {
-    return listed((await validateAgainst(set, snapshot, instance)).problems);
+    return summarizeProblems((await compareWithInstance(set, snapshot, instance)).problems);
   } finally {
     await snapshot.close();
   }
 }
 
-async function changed(one: string, other: string): Promise<string | undefined> {
+async function describeSnapshotDiff(one: string, other: string): Promise<string | undefined> {
   const differing = (await diffSnapshots(one, other)).filter(
     ({ added, removed, changed: edited }) => added + removed + edited > 0,
   );
@@ -134,7 +138,7 @@ async function changed(one: string, other: string): Promise<string | undefined> 
         .join("; ");
 }
 
-const listed = (problems: readonly Problem[]): string | undefined =>
+const summarizeProblems = (problems: readonly Problem[]): string | undefined =>
   problems.length === 0
     ? undefined
     : problems
@@ -142,5 +146,5 @@ const listed = (problems: readonly Problem[]): string | undefined =>
         .map(({ place, what }) => `${place}: ${what}`)
         .join("; ");
 
-const shown = (value: unknown): string =>
+const describeValue = (value: unknown): string =>
   value instanceof Error ? value.message : (JSON.stringify(value) ?? "nothing");

@@ -12,8 +12,8 @@ import type { ConvexInstance } from "../../systems/convex/instance";
  * Maximum wait for another export. A backend runs one at a time, and an interrupted command's export continues until it
  * ends.
  */
-const BUSY_PATIENCE = Duration.minutes(30);
-const LOOK_EVERY = Duration.seconds(1);
+const OTHER_EXPORT_TIMEOUT = Duration.minutes(30);
+const POLL_INTERVAL = Duration.seconds(1);
 
 export interface ExportOptions {
   /** Whether to export stored files too. @default true */
@@ -39,20 +39,20 @@ export async function exportSnapshot(
     throw new Error(`${out} already exists and was not overwritten; name another file with --out, or remove it`);
   await mkdir(dirname(out), { recursive: true, mode: 0o700 });
   const partial = `${out}.part`;
-  const deadline = Date.now() + BUSY_PATIENCE.milliseconds;
+  const deadline = Date.now() + OTHER_EXPORT_TIMEOUT.milliseconds;
   for (;;) {
-    await othersExport(instance, deadline, progress, signal);
+    await waitForRunningExport(instance, deadline, progress, signal);
     // Remove the partial file of an interrupted download.
     await rm(partial, { force: true });
     const step = progress.step(`export from ${instance.access.side} (${instance.access.address})`);
-    const watch = watchSize(partial, (bytes) => step.advance(bytes));
+    const watch = watchFileSize(partial, (bytes) => step.advance(bytes));
     try {
       await cli.exportSnapshot(partial, { includeFiles });
       await watch.end();
       const { size } = await stat(partial);
-      await onDisk(partial);
+      await flushToDisk(partial);
       await rename(partial, out);
-      await onDisk(dirname(out));
+      await flushToDisk(dirname(out));
       step.done(`${size.toLocaleString("en-US")} bytes in ${out}`);
       return size;
     } catch (error) {
@@ -74,7 +74,7 @@ export async function exportSnapshot(
 }
 
 /** Flushes a file or folder to disk. A journal may reference the export next, so it must survive a power loss. */
-async function onDisk(path: string): Promise<void> {
+async function flushToDisk(path: string): Promise<void> {
   const handle = await open(path, "r");
   try {
     await handle.sync();
@@ -83,7 +83,7 @@ async function onDisk(path: string): Promise<void> {
   }
 }
 
-async function othersExport(
+async function waitForRunningExport(
   instance: ConvexInstance,
   deadline: number,
   progress: Progress,
@@ -97,20 +97,20 @@ async function othersExport(
     if (Date.now() >= deadline) {
       step.failed("timed out");
       throw new Error(
-        `Convex of ${instance.access.side} has been running another export for longer than ${BUSY_PATIENCE}, ` +
+        `Convex of ${instance.access.side} has been running another export for longer than ${OTHER_EXPORT_TIMEOUT}, ` +
           `and runs one at a time; see ${instance.access.log ?? "its log"}. ` +
           `A restart of the backend ends that export, and changes no data`,
       );
     }
-    await wait(LOOK_EVERY.milliseconds, undefined, { signal });
+    await wait(POLL_INTERVAL.milliseconds, undefined, { signal });
   } while (await busy());
   step.done();
 }
 
 /** Reports download progress by polling the file's size, because the Convex CLI reports none. */
-function watchSize(path: string, grown: (bytes: number) => void): { end(): Promise<void> } {
+function watchFileSize(path: string, grown: (bytes: number) => void): { end(): Promise<void> } {
   let seen = 0;
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     const size = await stat(path).then(
       (found) => found.size,
       () => 0,
@@ -118,11 +118,11 @@ function watchSize(path: string, grown: (bytes: number) => void): { end(): Promi
     if (size > seen) grown(size - seen);
     seen = Math.max(seen, size);
   };
-  const timer = setInterval(() => void look(), LOOK_EVERY.milliseconds);
+  const timer = setInterval(() => void poll(), POLL_INTERVAL.milliseconds);
   return {
     async end() {
       clearInterval(timer);
-      await look();
+      await poll();
     },
   };
 }

@@ -5,13 +5,13 @@
  */
 import type { Value } from "convex/values";
 import type { ConvexInstance } from "../../systems/convex/instance";
-import { differingFields, type Fields } from "../../systems/convex/values";
+import { differingFields, type ConvexDocument } from "../../systems/convex/values";
 
 export const RUNS_TABLE = "ingestion_runs";
 /** The error_summary written to each run that the import closes. */
 export const CLOSED_SUMMARY = "closed by data import";
 /** Status given to a closed run. With "failed", the app would stop querying the exchange for five minutes. */
-export const ABANDONED = "abandoned";
+export const ABANDONED_STATUS = "abandoned";
 /** Fields that change when a run is closed. */
 const CLOSED_FIELDS: ReadonlySet<string> = new Set([
   "status",
@@ -21,7 +21,7 @@ const CLOSED_FIELDS: ReadonlySet<string> = new Set([
   "updated_at",
 ]);
 /** Fields that ingestion_runs:complete sets to null unless they are passed. */
-const OPTIONAL = ["coverage_pct", "missing_fields_count", "parse_confidence"] as const;
+const OPTIONAL_RUN_FIELDS = ["coverage_pct", "missing_fields_count", "parse_confidence"] as const;
 
 export interface ClosedRuns {
   readonly closed: number;
@@ -34,7 +34,7 @@ export interface ClosedRuns {
  * @throws ConvexFailure "no-function" if there are runs to close and the app's functions are not deployed
  */
 export async function closeRunningRuns(instance: ConvexInstance): Promise<ClosedRuns> {
-  const running: Fields[] = [];
+  const running: ConvexDocument[] = [];
   if (!(await instance.tables()).includes(RUNS_TABLE)) return { closed: 0, withoutId: [] };
   for await (const row of instance.documents(RUNS_TABLE, "desc"))
     if (row.status === "running" && (row.finished_at ?? null) === null) running.push(row);
@@ -44,13 +44,15 @@ export async function closeRunningRuns(instance: ConvexInstance): Promise<Closed
     if (typeof row.id !== "string") continue;
     const done = await instance.call("mutation", "ingestion_runs:complete", {
       id: row.id,
-      status: ABANDONED,
+      status: ABANDONED_STATUS,
       new_count: Number(row.new_count ?? 0),
       updated_count: Number(row.updated_count ?? 0),
       error_count: Number(row.error_count ?? 0),
       error_summary: CLOSED_SUMMARY,
       ...Object.fromEntries(
-        OPTIONAL.flatMap((name): [string, Value][] => (typeof row[name] === "number" ? [[name, row[name]]] : [])),
+        OPTIONAL_RUN_FIELDS.flatMap((name): [string, Value][] =>
+          typeof row[name] === "number" ? [[name, row[name]]] : [],
+        ),
       ),
     });
     if (done !== null) closed++;
@@ -59,16 +61,17 @@ export async function closeRunningRuns(instance: ConvexInstance): Promise<Closed
 }
 
 /** Returns whether a run differs from its version in the snapshot only by having been closed after the import. */
-export function isClosedRun(before: Fields, now: Fields): boolean {
+export function isClosedRun(before: ConvexDocument, now: ConvexDocument): boolean {
   return (
     before.status === "running" &&
     // Earlier releases closed runs with the status "failed".
-    [ABANDONED, "failed"].includes(String(now.status)) &&
+    [ABANDONED_STATUS, "failed"].includes(String(now.status)) &&
     now.error_summary === CLOSED_SUMMARY &&
     differingFields(before, now).every(
       (field) =>
         CLOSED_FIELDS.has(field) ||
-        ((OPTIONAL as readonly string[]).includes(field) && (before[field] ?? null) === (now[field] ?? null)),
+        ((OPTIONAL_RUN_FIELDS as readonly string[]).includes(field) &&
+          (before[field] ?? null) === (now[field] ?? null)),
     )
   );
 }

@@ -23,7 +23,7 @@ export interface ConvexDependencies {
   readonly access?: (connection: Connection, side: Side) => ConvexAccess | Promise<ConvexAccess>;
 }
 
-export interface OpenedSide {
+export interface ConvexClients {
   readonly instance: ConvexInstance;
   readonly cli: ConvexCli;
 }
@@ -32,11 +32,11 @@ export interface OpenedSide {
  * Creates the Convex client and CLI for a side, without checking that Convex responds.
  * @throws Error if the lab is down
  */
-export async function openSide(
+export async function createConvexClients(
   connection: Connection,
   side: Side,
   { signal, say, access = convexAccess }: ConvexDependencies,
-): Promise<OpenedSide> {
+): Promise<ConvexClients> {
   const opened = await access(connection, side);
   return {
     instance: new ConvexInstance(opened, { signal }),

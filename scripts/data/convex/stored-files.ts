@@ -7,7 +7,7 @@ import type { Problem, Snapshot } from "../snapshot/types";
 import type { ArtifactFiles, FetchedFile } from "./artifacts";
 import { ConvexFailure } from "../../systems/convex/api";
 import { storagePath, type ConvexInstance, type StoredFile } from "../../systems/convex/instance";
-import { parseExported } from "../../systems/convex/values";
+import { parseExportedDocument } from "../../systems/convex/values";
 
 /**
  * Parallel downloads. Sequential ones mostly wait for responses, and more than this would only queue at the object
@@ -15,8 +15,8 @@ import { parseExported } from "../../systems/convex/values";
  */
 const CONCURRENCY = 4;
 /** Each kind of problem is listed for the first few files, and counted for the rest. */
-const LISTED = 20;
-const STORAGE = "_storage";
+const MAX_LISTED_PROBLEMS = 20;
+const STORAGE_TABLE = "_storage";
 
 interface SnapshotRow {
   readonly sha256: string;
@@ -45,11 +45,11 @@ export async function checkStoredFiles(
   { progress = silentProgress, signal }: { readonly progress?: Progress; readonly signal?: AbortSignal } = {},
 ): Promise<StoredFilesResult> {
   const { side } = instance.access;
-  const expected = await snapshotRows(snapshot);
+  const expected = await readStorageRows(snapshot);
   const present = new Map<string, StoredFile>();
   for await (const file of instance.files()) present.set(file.id, file);
 
-  const findings = new Findings();
+  const findings = new FileProblemCollector();
   for (const [id, row] of expected) {
     const file = present.get(id);
     if (!file) findings.add("missing", id, `the snapshot has this file, but ${side} does not`);
@@ -79,7 +79,7 @@ export async function checkStoredFiles(
   const worker = async (): Promise<void> => {
     for (let file = queue.pop(); file; file = queue.pop()) {
       signal?.throwIfAborted();
-      const internalId = await address(instance, file, expected.get(file.id));
+      const internalId = await resolveInternalId(instance, file, expected.get(file.id));
       const content = internalId === undefined ? undefined : await instance.hashFile(internalId);
       step.advance(file.size);
       if (!content) {
@@ -119,12 +119,12 @@ export async function checkStoredFiles(
   };
 }
 
-async function snapshotRows(snapshot: Snapshot): Promise<Map<string, SnapshotRow>> {
+async function readStorageRows(snapshot: Snapshot): Promise<Map<string, SnapshotRow>> {
   const rows = new Map<string, SnapshotRow>();
   if (!snapshot.hasFiles) return rows;
   const text = (value: unknown): string | undefined => (typeof value === "string" ? value : undefined);
-  for await (const { id, line } of snapshot.documents(STORAGE)) {
-    const { sha256, size, contentType, internalId } = parseExported(line.toString("utf8"));
+  for await (const { id, line } of snapshot.documents(STORAGE_TABLE)) {
+    const { sha256, size, contentType, internalId } = parseExportedDocument(line.toString("utf8"));
     rows.set(id, {
       sha256: text(sha256) ?? "",
       size: Number(size),
@@ -140,7 +140,7 @@ async function snapshotRows(snapshot: Snapshot): Promise<Map<string, SnapshotRow
  * because the app depends on that function. If that is not deployed, the snapshot's id is used, which an import
  * preserves.
  */
-async function address(
+async function resolveInternalId(
   instance: ConvexInstance,
   { id, internalId }: StoredFile,
   row: SnapshotRow | undefined,
@@ -164,14 +164,14 @@ const FIXES = {
   content: "the object store changed it: restore it from a backup (gvfx data restore), or import the snapshot again",
 } as const;
 
-class Findings {
+class FileProblemCollector {
   private readonly found = new Map<keyof typeof FIXES, { listed: Problem[]; more: number }>();
 
   add(kind: keyof typeof FIXES, id: string, what: string): void {
     const { listed, more } = this.found.get(kind) ?? { listed: [], more: 0 };
-    const full = listed.length >= LISTED;
+    const full = listed.length >= MAX_LISTED_PROBLEMS;
     this.found.set(kind, {
-      listed: full ? listed : [...listed, { place: `${STORAGE} ${id}`, what, fix: FIXES[kind] }],
+      listed: full ? listed : [...listed, { place: `${STORAGE_TABLE} ${id}`, what, fix: FIXES[kind] }],
       more: more + (full ? 1 : 0),
     });
   }

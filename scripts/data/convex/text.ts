@@ -1,15 +1,15 @@
 /** Formats the output of the Convex data commands. */
 import type { Problem, SnapshotReport } from "../snapshot/types";
 import { formatCount, formatColumns } from "../../command/format";
-import type { AgainstReport } from "./against";
+import type { ComparisonReport } from "./comparison";
 import type { TargetContents } from "../../systems/convex/import";
 
 /** Formats rows as a table, with the first column left-aligned and the others right-aligned. */
-export function columns(rows: readonly (readonly string[])[]): string {
+export function formatCountTable(rows: readonly (readonly string[])[]): string {
   return formatColumns(rows, (column) => column > 0).join("\n");
 }
 
-export function textProblems(problems: readonly Problem[]): string {
+export function formatSnapshotProblems(problems: readonly Problem[]): string {
   return problems
     .flatMap(({ place, what, fix, more }, index) => [
       `  ${place}: ${what}`,
@@ -20,19 +20,19 @@ export function textProblems(problems: readonly Problem[]): string {
     .join("\n");
 }
 
-export function textSnapshot({ path, bytes, sha256, tables, files }: SnapshotReport): string {
+export function formatSnapshotSummary({ path, bytes, sha256, tables, files }: SnapshotReport): string {
   const rows = [
     ["table", "documents", "bytes"],
     ...tables.map(({ name, documents, bytes: size }) => [name, formatCount(documents), formatCount(size)]),
   ];
   return [
-    columns(rows),
+    formatCountTable(rows),
     files ? `files: ${formatCount(files.count)}, ${formatCount(files.bytes)} bytes` : "files: none were exported",
     `${path}\n${formatCount(bytes)} bytes, SHA-256 ${sha256}`,
   ].join("\n");
 }
 
-export function textContents({ tables, hasFiles }: TargetContents): string {
+export function formatTargetContents({ tables, hasFiles }: TargetContents): string {
   const named = tables.map(({ name, documents }) => `${name} (${formatCount(documents)})`);
   return (
     [
@@ -44,7 +44,10 @@ export function textContents({ tables, hasFiles }: TargetContents): string {
   );
 }
 
-export function textAgainst({ tables, files, artifacts, closedRuns, problems }: AgainstReport, side: string): string {
+export function formatComparison(
+  { tables, files, artifacts, closedRuns, problems }: ComparisonReport,
+  side: string,
+): string {
   const rows = [
     ["table", "snapshot", side, "compared", ""],
     ...tables.map(({ name, inSnapshot, inInstance, compared, critical }) => [
@@ -58,7 +61,7 @@ export function textAgainst({ tables, files, artifacts, closedRuns, problems }: 
   const unseen = artifacts.uncheckable;
   const found = problems.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
   return [
-    columns(rows),
+    formatCountTable(rows),
     `files: ${formatCount(files.inSnapshot)} in the snapshot, ${formatCount(files.inInstance)} at ${side}; ${formatCount(files.whole)} fetched and intact, ${formatCount(files.bytes)} bytes`,
     `model artefacts: ${formatCount(artifacts.whole)} whole${
       unseen.length > 0
@@ -73,6 +76,6 @@ export function textAgainst({ tables, files, artifacts, closedRuns, problems }: 
       : []),
     problems.length === 0
       ? `Everything that was compared is the same at ${side}.`
-      : `${formatCount(found)} problem${found === 1 ? "" : "s"}:\n${textProblems(problems)}`,
+      : `${formatCount(found)} problem${found === 1 ? "" : "s"}:\n${formatSnapshotProblems(problems)}`,
   ].join("\n");
 }

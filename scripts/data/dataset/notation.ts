@@ -4,21 +4,22 @@
 export type Value =
   null | boolean | number | bigint | string | Uint8Array | readonly Value[] | { readonly [field: string]: Value };
 
-export function valueText(value: Value): string {
+export function serializeValue(value: Value): string {
   if (value === null || typeof value === "boolean") return String(value);
   if (typeof value === "bigint") return value.toString();
-  if (typeof value === "number") return floatText(value);
+  if (typeof value === "number") return serializeFloat(value);
   if (typeof value === "string") return JSON.stringify(value);
   if (value instanceof Uint8Array) return `{"$bytes":"${Buffer.from(value).toString("base64")}"}`;
-  if (Array.isArray(value)) return `[${(value as readonly Value[]).map(valueText).join(",")}]`;
-  return fieldsText(value as { readonly [field: string]: Value });
+  if (Array.isArray(value)) return `[${(value as readonly Value[]).map(serializeValue).join(",")}]`;
+  return serializeFields(value as { readonly [field: string]: Value });
 }
 
 /** Serializes an object with its fields sorted by name, as Convex stores them. */
-export function fieldsText(fields: { readonly [field: string]: Value }): string {
+export function serializeFields(fields: { readonly [field: string]: Value }): string {
   const names = Object.keys(fields).sort();
   let text = "{";
-  for (const name of names) text += `${text.length > 1 ? "," : ""}${JSON.stringify(name)}:${valueText(fields[name])}`;
+  for (const name of names)
+    text += `${text.length > 1 ? "," : ""}${JSON.stringify(name)}:${serializeValue(fields[name])}`;
   return `${text}}`;
 }
 
@@ -26,7 +27,7 @@ export function fieldsText(fields: { readonly [field: string]: Value }): string 
  * Formats a float like Rust's ryu: always with a decimal point or an exponent. The exponent is used above 16 digits or
  * below 0.00001.
  */
-export function floatText(value: number): string {
+export function serializeFloat(value: number): string {
   if (!Number.isFinite(value)) {
     const bytes = Buffer.alloc(8);
     bytes.writeDoubleLE(value);

@@ -1,5 +1,5 @@
 /** The tables of a generated data set. Together they contain every Convex value type. */
-import { fieldsText, floatText, type Value } from "./notation";
+import { serializeFields, serializeFloat, type Value } from "./notation";
 import { Random, randomId } from "./random";
 
 export interface DatasetTable {
@@ -8,7 +8,7 @@ export interface DatasetTable {
   /** This table's fraction of the data set's document bytes. */
   readonly share: number;
   /** Minimum number of documents, regardless of the data set's size. */
-  readonly least: number;
+  readonly minDocuments: number;
   document(
     random: Random,
     index: number,
@@ -16,7 +16,7 @@ export interface DatasetTable {
   ): string;
 }
 
-const TEXTS = [
+const SAMPLE_STRINGS = [
   "",
   "gold",
   "Ω≈ç√∫ 金本位 🥇🏅",
@@ -30,7 +30,7 @@ const TEXTS = [
   "NaN",
   "ﷺ".repeat(20),
 ];
-const FLOATS = [
+const SAMPLE_FLOATS = [
   0,
   -0,
   1,
@@ -51,7 +51,7 @@ const FLOATS = [
   9007199254740992,
   2400.0,
 ];
-const INTEGERS = [
+const SAMPLE_INTEGERS = [
   0n,
   1n,
   -1n,
@@ -63,7 +63,7 @@ const INTEGERS = [
 ];
 const PAIRS = ["BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "ALGO-USDT", "XAUTUSDT"];
 
-function bytes(random: Random, length: number): Uint8Array {
+function generateBytes(random: Random, length: number): Uint8Array {
   return Uint8Array.from({ length }, () => random.next() & 255);
 }
 
@@ -71,21 +71,21 @@ function bytes(random: Random, length: number): Uint8Array {
  * Returns a document with one field of each value type. The values rotate with `index`, so that every sample value
  * occurs.
  */
-function kinds(random: Random, index: number): Record<string, Value> {
+function generateAllValueTypes(random: Random, index: number): Record<string, Value> {
   return {
     nothing: null,
     yes: index % 2 === 0,
-    text: TEXTS[index % TEXTS.length],
-    float: FLOATS[index % FLOATS.length],
+    text: SAMPLE_STRINGS[index % SAMPLE_STRINGS.length],
+    float: SAMPLE_FLOATS[index % SAMPLE_FLOATS.length],
     integer:
       index % 3 === 0
         ? BigInt.asIntN(64, (BigInt(random.next()) << 32n) | BigInt(random.next()))
-        : INTEGERS[index % INTEGERS.length],
-    bytes: bytes(random, index % 67),
+        : SAMPLE_INTEGERS[index % SAMPLE_INTEGERS.length],
+    bytes: generateBytes(random, index % 67),
     list: [
-      FLOATS[(index + 5) % FLOATS.length],
-      INTEGERS[(index + 3) % INTEGERS.length],
-      TEXTS[(index + 1) % TEXTS.length],
+      SAMPLE_FLOATS[(index + 5) % SAMPLE_FLOATS.length],
+      SAMPLE_INTEGERS[(index + 3) % SAMPLE_INTEGERS.length],
+      SAMPLE_STRINGS[(index + 1) % SAMPLE_STRINGS.length],
       null,
       [],
       {},
@@ -96,14 +96,14 @@ function kinds(random: Random, index: number): Record<string, Value> {
   };
 }
 
-function nested(random: Random, index: number, depth: number): Value {
+function generateNestedValue(random: Random, index: number, depth: number): Value {
   if (depth === 0)
     return index % 2 === 0
       ? { leaf: BigInt(index), weight: index / 8 }
-      : [index, bytes(random, 5), TEXTS[index % TEXTS.length]];
+      : [index, generateBytes(random, 5), SAMPLE_STRINGS[index % SAMPLE_STRINGS.length]];
   return index % 3 === 0
-    ? [nested(random, index + 1, depth - 1), null, [[], [BigInt(depth)]]]
-    : { below: nested(random, index + 1, depth - 1), level: BigInt(depth), empty: {}, Z_first: true };
+    ? [generateNestedValue(random, index + 1, depth - 1), null, [[], [BigInt(depth)]]]
+    : { below: generateNestedValue(random, index + 1, depth - 1), level: BigInt(depth), empty: {}, Z_first: true };
 }
 
 export const DATASET_TABLES: readonly DatasetTable[] = [
@@ -111,19 +111,23 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
     name: "set_kinds",
     number: 10_001,
     share: 0.1,
-    least: 60,
+    minDocuments: 60,
     document: (random, index, { id, creationTime }) =>
-      withIds(fieldsText(kinds(random, index) as { readonly [field: string]: Value }), id, creationTime),
+      addSystemFields(
+        serializeFields(generateAllValueTypes(random, index) as { readonly [field: string]: Value }),
+        id,
+        creationTime,
+      ),
   },
   {
     name: "set_nested",
     number: 10_002,
     share: 0.1,
-    least: 20,
+    minDocuments: 20,
     document: (random, index, { id, creationTime }) =>
-      withIds(
-        fieldsText({
-          tree: nested(random, index, 1 + (index % 12)),
+      addSystemFields(
+        serializeFields({
+          tree: generateNestedValue(random, index, 1 + (index % 12)),
           path: Array.from({ length: index % 5 }, (_, i) => i),
         }),
         id,
@@ -134,10 +138,10 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
     name: "set_artifacts",
     number: 10_003,
     share: 0.02,
-    least: 8,
+    minDocuments: 8,
     document: (random, index, { id, creationTime, file }) =>
-      withIds(
-        fieldsText({
+      addSystemFields(
+        serializeFields({
           name: `model ${index}`,
           ...(file === undefined ? {} : { storage_id: file }),
           score: random.next() / 2 ** 32,
@@ -147,29 +151,29 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
       ),
   },
   // An empty table is an edge case for export and import.
-  { name: "set_empty", number: 10_004, share: 0, least: 0, document: () => "" },
+  { name: "set_empty", number: 10_004, share: 0, minDocuments: 0, document: () => "" },
   {
     // Most of the data: small documents like the feeds'. Serialized directly, because a 1 GiB data set has three
     // million of them.
     name: "set_ticks",
     number: 10_005,
     share: 0.78,
-    least: 40,
+    minDocuments: 40,
     document: (random, index, { id, creationTime }) => {
       const price = 2_000 + random.below(100_000) / 100;
-      return `{"_creationTime":${creationTime},"_id":"${id}","ask":${floatText(price + 0.5)},"bid":${floatText(price)},"count":${index},"interval":"1m","open_time":${floatText(1_767_225_600_000 + index * 60_000)},"pair":"${PAIRS[index % PAIRS.length]}","source":"bingx","volume":${floatText(random.next() / 1_000)}}`;
+      return `{"_creationTime":${creationTime},"_id":"${id}","ask":${serializeFloat(price + 0.5)},"bid":${serializeFloat(price)},"count":${index},"interval":"1m","open_time":${serializeFloat(1_767_225_600_000 + index * 60_000)},"pair":"${PAIRS[index % PAIRS.length]}","source":"bingx","volume":${serializeFloat(random.next() / 1_000)}}`;
     },
   },
 ];
 
-function withIds(text: string, id: string, creationTime: string): string {
+function addSystemFields(text: string, id: string, creationTime: string): string {
   // "_creationTime" and "_id" sort after uppercase and before lowercase names, and no field here starts with an
   // uppercase letter.
   return `{"_creationTime":${creationTime},"_id":"${id}",${text.slice(1)}`;
 }
 
 /** Generates a table's documents until they fill `size` bytes. Each is a JSON line without its newline. */
-export function* documentsOf(
+export function* generateDocuments(
   table: DatasetTable,
   seed: number,
   size: number,
@@ -178,11 +182,11 @@ export function* documentsOf(
   const random = new Random(seed ^ Math.imul(table.number, 0x9e3779b1));
   const prefix = table.name.charAt(4).replace(/[ilou]/, "x") + String(table.number).slice(-2);
   let written = 0;
-  for (let index = 0; index < table.least || written < size; index++) {
-    if (table.share === 0 && index >= table.least) return;
+  for (let index = 0; index < table.minDocuments || written < size; index++) {
+    if (table.share === 0 && index >= table.minDocuments) return;
     const id = randomId(random, prefix);
     // Some creation times are whole milliseconds: 1767225600000.0.
-    const creationTime = floatText(1_767_225_600_000 + index + (index % 4) * 0.25);
+    const creationTime = serializeFloat(1_767_225_600_000 + index + (index % 4) * 0.25);
     const line = table.document(random, index, {
       id,
       creationTime,

@@ -5,9 +5,9 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { ZipFile, type ReadStreamOptions } from "yazl";
 import { silentProgress, type Progress } from "../../command/progress";
-import { fieldsText } from "./notation";
+import { serializeFields } from "./notation";
 import { Random, randomId } from "./random";
-import { DATASET_TABLES, documentsOf } from "./tables";
+import { DATASET_TABLES, generateDocuments } from "./tables";
 
 export interface DatasetOptions {
   readonly seed: number;
@@ -34,10 +34,10 @@ export interface Dataset {
 }
 
 /** Approximate size of the chunks passed to the compressor. */
-const PIECE_BYTES = 128 * 1024;
+const CHUNK_BYTES = 128 * 1024;
 const MTIME = new Date("2026-01-01T00:00:00Z");
 /** Fastest compression level, because the data set is only transferred and never archived. */
-const LEVEL = 1;
+const COMPRESSION_LEVEL = 1;
 
 const CONTENT_TYPES: readonly (readonly [string | undefined, string])[] = [
   ["application/zip", ".zip"],
@@ -66,13 +66,13 @@ export async function writeDataset(
     written += n;
     step.advance(n);
   };
-  const files = fileShare === 0 ? [] : await storedFiles(seed, bytes * fileShare, wanted);
+  const files = fileShare === 0 ? [] : await generateStoredFiles(seed, bytes * fileShare, wanted);
   const documents: Record<string, number> = {};
   const zip = new ZipFile();
-  const options = { mtime: MTIME, mode: 0o100644, compressionLevel: LEVEL } as Partial<ReadStreamOptions>;
+  const options = { mtime: MTIME, mode: 0o100644, compressionLevel: COMPRESSION_LEVEL } as Partial<ReadStreamOptions>;
   const add = (name: string, chunks: () => AsyncIterable<Buffer> | Iterable<Buffer>): void =>
     zip.addReadStreamLazy(name, options, (done) =>
-      done(null, Readable.from(chunks(), { objectMode: false, highWaterMark: PIECE_BYTES })),
+      done(null, Readable.from(chunks(), { objectMode: false, highWaterMark: CHUNK_BYTES })),
     );
   const text = (name: string, content: string): void => add(name, () => [Buffer.from(content)]);
 
@@ -85,7 +85,7 @@ export async function writeDataset(
     add(`${table.name}/documents.jsonl`, function* () {
       documents[table.name] = 0;
       let piece = "";
-      for (const line of documentsOf(
+      for (const line of generateDocuments(
         table,
         seed,
         bytes * (1 - fileShare) * table.share,
@@ -93,7 +93,7 @@ export async function writeDataset(
       )) {
         documents[table.name]++;
         piece += `${line}\n`;
-        if (piece.length < PIECE_BYTES) continue;
+        if (piece.length < CHUNK_BYTES) continue;
         advance(piece.length);
         yield Buffer.from(piece);
         piece = "";
@@ -107,7 +107,7 @@ export async function writeDataset(
     text("_storage/documents.jsonl", files.map(({ row }) => `${row}\n`).join(""));
     for (const file of files) {
       add(file.name, function* () {
-        for (const chunk of fileBytes(file)) {
+        for (const chunk of generateFileContent(file)) {
           advance(chunk.length);
           yield chunk;
         }
@@ -125,7 +125,7 @@ export async function writeDataset(
   return { path, documents, files: files.length, bytes: written };
 }
 
-async function storedFiles(seed: number, bytes: number, wanted: number): Promise<StoredFile[]> {
+async function generateStoredFiles(seed: number, bytes: number, wanted: number): Promise<StoredFile[]> {
   const random = new Random(seed ^ 0x5ee1f11e);
   const count = Math.max(4, Math.min(wanted, Math.floor(bytes / 1024)));
   const files: StoredFile[] = [];
@@ -136,9 +136,9 @@ async function storedFiles(seed: number, bytes: number, wanted: number): Promise
     const size = index === 2 ? 0 : Math.floor(bytes / count) + random.below(512);
     const key = createHash("sha256").update(`${seed} ${index}`).digest();
     const hash = createHash("sha256");
-    for (const chunk of fileBytes({ size, key })) hash.update(chunk);
+    for (const chunk of generateFileContent({ size, key })) hash.update(chunk);
     const internalId = key.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*$/, "$1-$2-$3-$4-$5");
-    const row = fieldsText({
+    const row = serializeFields({
       _creationTime: 1_767_225_600_000 + index / 4,
       _id: id,
       ...(contentType === undefined ? {} : { contentType }),
@@ -152,9 +152,9 @@ async function storedFiles(seed: number, bytes: number, wanted: number): Promise
 }
 
 /** Generates a file's content from a stream cipher's key stream, which is fast and incompressible. */
-function* fileBytes({ size, key }: Pick<StoredFile, "size" | "key">): Generator<Buffer> {
+function* generateFileContent({ size, key }: Pick<StoredFile, "size" | "key">): Generator<Buffer> {
   const cipher = createCipheriv("aes-128-ctr", key.subarray(0, 16), key.subarray(16));
-  const zeros = Buffer.alloc(PIECE_BYTES);
-  for (let left = size; left > 0; left -= PIECE_BYTES)
-    yield cipher.update(left < PIECE_BYTES ? zeros.subarray(0, left) : zeros);
+  const zeros = Buffer.alloc(CHUNK_BYTES);
+  for (let left = size; left > 0; left -= CHUNK_BYTES)
+    yield cipher.update(left < CHUNK_BYTES ? zeros.subarray(0, left) : zeros);
 }

@@ -1,16 +1,16 @@
 /** Tells the operator what state a restore left, and which command to run next. */
-import { ELSEWHERE } from "./plan";
+import { LEGACY_WRITERS_WARNING } from "./plan";
 import { APP_JOBS, discardCommand, inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
 
-export const BEFORE_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
+export const STEPS_BEFORE_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
 
 /** Returns the ordered steps that the operator must take before trading resumes on restored data. */
-export function beforeTrading(environment: string, gvfx: string): string[] {
+export function adviseBeforeTrading(environment: string, gvfx: string): string[] {
   return [
     `${APP_JOBS.join(" and ")} stay stopped. ` +
       `Kill switches are restored too: one set after the restore point is off again. ` +
       `Later orders exist only at the exchange`,
-    ELSEWHERE,
+    LEGACY_WRITERS_WARNING,
     `to halt trading and then start the app of "${environment}": ${gvfx} data restore --start`,
     "reconcile with the exchange before you resume: docs/runbooks/resume-trading.md",
   ];
@@ -28,7 +28,7 @@ export function adviseAfterFailure(
   const undo = `${gvfx} data restore --undo --confirm ${environment}`;
   // If an earlier run's swap was interrupted, the volumes are inconsistent even when this run fails before its own
   // swap.
-  switch (plan.begun && BEFORE_SWAP.includes(at) ? "swap" : at) {
+  switch (plan.begun && STEPS_BEFORE_SWAP.includes(at) ? "swap" : at) {
     case "stop-backups":
     case "stop-jobs":
     case "prove-idle":

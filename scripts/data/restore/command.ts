@@ -9,12 +9,12 @@ import { formatError } from "../../../environments/errors";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
-import { discardAction, startAction, undoAction } from "./after-actions";
+import { discardAction, startAction, undoAction } from "./follow-up-actions";
 import { fingerprintAction } from "./fingerprint-action";
-import { listAction } from "./list-action";
-import { splitDestination } from "./moment";
+import { listBackupsAction } from "./list-action";
+import { splitDestination } from "./time-options";
 import { restoreAccess, type RestoreAccess } from "./restore-access";
 import { restoreAction, type RestoreOptions } from "./restore-action";
 
@@ -29,7 +29,7 @@ export interface RestoreDependencies extends CommandIo {
 export interface ActionContext extends CommandContext {
   readonly access: RestoreAccess;
   /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
-  readonly changing: () => void;
+  readonly markChanged: () => void;
   /** Continue even if the claims cannot be read. */
   readonly yes?: boolean;
   /** Command prefix that runs the CLI in this environment, for messages. */
@@ -52,8 +52,8 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       changed = false;
       const more = {
         access: access(connection),
-        changing: () => void (changed = true),
-        gvfx: gvfxFor(env.name),
+        markChanged: () => void (changed = true),
+        gvfx: gvfxInvocation(env.name),
         reports: join(reports, env.name, "data", "restore"),
       };
       return action({ ...task, ...more }, flags);
@@ -65,8 +65,8 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
       .option("--all", "list every base backup, not only the newest", false)
       .option("--json", "print the result as JSON", false)
-      .addHelpText("after", `${CREDENTIALS}\nExit status: 0 a recovery point exists, 1 none exists, 2 error.`)
-      .action(act(listAction)),
+      .addHelpText("after", `${CREDENTIALS_HELP}\nExit status: 0 a recovery point exists, 1 none exists, 2 error.`)
+      .action(act(listBackupsAction)),
     new Command("restore")
       .description("restore and verify a backup, alongside the live data or in place")
       .option(
@@ -139,7 +139,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .option("--json", "print the report as JSON", false)
       .addHelpText(
         "after",
-        `${RESTORE_HELP}${CREDENTIALS}\nExit status: 0 verified, 1 not verified or refused, 2 no such recovery point or another error, 130 interrupted.`,
+        `${RESTORE_HELP}${CREDENTIALS_HELP}\nExit status: 0 verified, 1 not verified or refused, 2 no such recovery point or another error, 130 interrupted.`,
       )
       .action(
         act((given, flags: RestoreFlags) => {
@@ -184,7 +184,7 @@ function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Envir
 const RESTORE_HELP = `
 Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. See docs/guides/restore.md.`;
 
-const CREDENTIALS = `
+const CREDENTIALS_HELP = `
 Reads the backup key from the secret store with NOMAD_TOKEN (the operator's) or, with Vault, VAULT_TOKEN and
 VAULT_CACERT. If the store is down, export BACKUP_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
 (for s3 also BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY). An in-place restore needs NOMAD_TOKEN and NOMAD_CACERT.

@@ -1,13 +1,13 @@
 /** Verifies a restored database: Postgres must recover and start on the restored files, and read every row. */
 import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
-import { findPostgresContainer } from "../../systems/platform-postgres";
-import { RUN_LABEL, script } from "./shell";
+import { findPostgresContainerScript } from "../../systems/platform-postgres";
+import { RUN_LABEL_OPTION, buildNodeScript } from "./shell";
 import { CONVEX_SQL, SERVER_SQL, TABLES_SQL } from "./fingerprint-sql";
 import type { ReplayEnd } from "./wal-replay";
 
 /** Startup timeout. Recovery replays up to `baseEvery` of WAL, at tens of megabytes per second. */
-const START_SECONDS = 3_600;
+const START_TIMEOUT_SECONDS = 3_600;
 /** Enough for the verification queries. The Nomad job has its own setting. */
 const SHARED_BUFFERS = "64MB";
 
@@ -18,10 +18,10 @@ export const PGDATA = `${POSTGRES_MOUNT}/pgdata`;
 /**
  * The container has no network, so local connections need no password. The backup's own pg_hba.conf is left unchanged.
  */
-const HBA = "local all all trust";
+const PG_HBA_RULE = "local all all trust";
 
 /** Server settings for the verification. Passed on the command line, so that none persists in the restored folder. */
-const SETTINGS = [
+const POSTGRES_SETTINGS = [
   "hba_file=/gvfx/pg_hba.conf",
   "listen_addresses=",
   `shared_buffers=${SHARED_BUFFERS}`,
@@ -39,9 +39,9 @@ const SETTINGS = [
   "hot_standby=off",
 ];
 
-const REMOVE_COMPLAINTS = '[ -z "${complaints:-}" ] || rm -f "$complaints"';
+const REMOVE_STDERR_FILE = '[ -z "${complaints:-}" ] || rm -f "$complaints"';
 
-const asked = (sql: string, database: string, container: string): string =>
+const psqlCommand = (sql: string, database: string, container: string): string =>
   `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only --no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || fail "the query of Postgres failed: $(tail -n 3 "$complaints" | tr '\\n' ' ')"
 ${sql}GVFX_END_OF_SQL`;
 
@@ -49,17 +49,17 @@ ${sql}GVFX_END_OF_SQL`;
  * Returns shell code that runs the fingerprint queries in every database of a running server.
  * @param container the container's name, or a shell variable that holds it
  */
-function questions(container: string, convexDatabase: string): string {
+function fingerprintCommands(container: string, convexDatabase: string): string {
   return `complaints=$(mktemp)
-${asked(SERVER_SQL, "postgres", container)}
+${psqlCommand(SERVER_SQL, "postgres", container)}
 for database in $(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --no-align --command 'select datname from pg_database where datallowconn and not datistemplate'); do
-  ${asked(TABLES_SQL, '"$database"', container)}
-  [ "$database" != ${quoted(convexDatabase)} ] || ${asked(CONVEX_SQL, '"$database"', container)}
+  ${psqlCommand(TABLES_SQL, '"$database"', container)}
+  [ "$database" != ${quoted(convexDatabase)} ] || ${psqlCommand(CONVEX_SQL, '"$database"', container)}
 done`;
 }
 
 /** Prefix of the output line that says why Postgres rejected the restored files. */
-export const REFUSED = "refused ";
+export const REFUSED_PREFIX = "refused ";
 
 /**
  * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
@@ -68,35 +68,35 @@ export const REFUSED = "refused ";
  * @param end recovery target, which Postgres must reach in order to start.
  * @default the end of the base backup's WAL
  */
-export function proveDatabaseScript(image: string, volume: string, convexDatabase: string, end?: ReplayEnd): string {
+export function verifyDatabaseScript(image: string, volume: string, convexDatabase: string, end?: ReplayEnd): string {
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];
-  const settings = [...SETTINGS, ...target].map((setting) => `-c ${setting}`).join(" ");
-  return script(
+  const settings = [...POSTGRES_SETTINGS, ...target].map((setting) => `-c ${setting}`).join(" ");
+  return buildNodeScript(
     loadShellScript("scripts/data/restore/verify-database.sh", {
-      PG_HBA_RULE: quoted(HBA),
+      PG_HBA_RULE: quoted(PG_HBA_RULE),
       STANDBY_SIGNAL: quoted(`${volume}/pgdata/standby.signal`),
       RECOVERY_SIGNAL: quoted(`${volume}/pgdata/recovery.signal`),
-      REFUSED_PREFIX: REFUSED,
-      RUN_LABEL,
+      REFUSED_PREFIX,
+      RUN_LABEL: RUN_LABEL_OPTION,
       PGDATA,
       POSTGRES_MOUNT,
       VOLUME: quoted(volume),
       IMAGE: quoted(image),
       SETTINGS: settings,
-      START_TIMEOUT_SECONDS: START_SECONDS,
-      PRINT_FINGERPRINT: questions('"$container"', convexDatabase),
+      START_TIMEOUT_SECONDS,
+      PRINT_FINGERPRINT: fingerprintCommands('"$container"', convexDatabase),
     }),
     {},
-    `${REMOVE_COMPLAINTS}; [ -z "\${container:-}" ] || docker rm --force "$container"; [ -z "\${hba:-}" ] || rm -rf "$hba"`,
+    `${REMOVE_STDERR_FILE}; [ -z "\${container:-}" ] || docker rm --force "$container"; [ -z "\${hba:-}" ] || rm -rf "$hba"`,
   );
 }
 
 /** Returns a script that prints the fingerprint of the live Postgres on a volume, for comparison with a restore. */
-export function liveDatabaseScript(volume: string, convexDatabase: string): string {
-  return script(
-    `${findPostgresContainer(volume)}
-${questions('"$container"', convexDatabase)}`,
+export function liveFingerprintScript(volume: string, convexDatabase: string): string {
+  return buildNodeScript(
+    `${findPostgresContainerScript(volume)}
+${fingerprintCommands('"$container"', convexDatabase)}`,
     {},
-    REMOVE_COMPLAINTS,
+    REMOVE_STDERR_FILE,
   );
 }

@@ -5,8 +5,8 @@ import { JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
 import { STATE_FILE } from "./node-facts";
-import { restic, secretsOf, type Repository } from "./repository";
-import { script } from "./shell";
+import { openRepositoryCommands, repositorySecrets, type Repository } from "./repository";
+import { buildNodeScript } from "./shell";
 import type { Replay } from "./types";
 
 /** Returns the folder into which a stream snapshot is extracted. */
@@ -23,7 +23,7 @@ export function streamFolder(folder: string): string {
  * Returns shell code that creates a restore's folder. It first removes unfinished restores of the same base backup,
  * whatever their target time.
  */
-export function prepareFolder(folder: string): string {
+export function prepareFolderCommands(folder: string): string {
   return `folder=${quoted(folder)}
 for old in ${quoted(folder.replace(/-\d{8}T\d+Z$/, ""))}*; do
   [ "$(cat "$old/${STATE_FILE}" 2>/dev/null)" != unfinished ] || rm -rf "$old"
@@ -42,8 +42,11 @@ export interface SnapshotPart {
 }
 
 /** Returns a script that writes a snapshot to standard output as a tar archive. */
-export function dumpScript(repository: Repository, { id, path = "/" }: SnapshotPart): string {
-  return script(`${restic(repository)}\nread_repository dump --archive tar ${id} ${path}`, secretsOf(repository));
+export function dumpSnapshotScript(repository: Repository, { id, path = "/" }: SnapshotPart): string {
+  return buildNodeScript(
+    `${openRepositoryCommands(repository)}\nread_repository dump --archive tar ${id} ${path}`,
+    repositorySecrets(repository),
+  );
 }
 
 /**
@@ -55,11 +58,11 @@ export function unpackCommand(into: string): string {
 }
 
 /** Returns a script that restores a snapshot to a local folder, and prints "bytes N" every two seconds. */
-export function restoreScript(repository: Repository, { id, path }: SnapshotPart, into: string): string {
-  return script(
+export function restoreSnapshotScript(repository: Repository, { id, path }: SnapshotPart, into: string): string {
+  return buildNodeScript(
     `container=gvfx-restore-restic-$$
 mkdir -p ${quoted(into)}
-${restic(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
+${openRepositoryCommands(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
 read_repository restore ${id} --target /restore ${path ? `--include ${path} ` : ""}>/dev/null &
 running=$!
 ticks=0
@@ -70,7 +73,7 @@ while kill -0 "$running" 2>/dev/null; do
 done
 wait "$running"
 container=`,
-    secretsOf(repository),
+    repositorySecrets(repository),
     '[ -z "${container:-}" ] || docker rm --force "$container"',
   );
 }
@@ -85,11 +88,11 @@ container=`,
  * @param into folder on the same node in which to extract the archive.
  * @default write it to standard output
  */
-export function liveStreamScript(volumesRoot: string, { stream, base, to }: Replay, into?: string): string {
+export function archiveLiveStreamScript(volumesRoot: string, { stream, base, to }: Replay, into?: string): string {
   const { identity, mark, wal, objects } = STREAM_FILES;
   const live = `${volumesRoot}/${hostVolume(JOBS.backup)}/${STREAMS_FOLDER}/${stream}`;
   const replaced = `a new base backup replaced the stream in ${live} since this restore point was chosen. Fix: repeat the command`;
-  return script(
+  return buildNodeScript(
     loadShellScript("scripts/data/restore/archive-live-stream.sh", {
       LIVE_FOLDER: quoted(live),
       BASE_FILE: quoted(`${live}/${STREAM_FILES.base}`),

@@ -7,32 +7,32 @@ import { createHash, type Hash } from "node:crypto";
 import { z } from "zod";
 import { inventoryLineSchema, RUN_FOLDER, type BackupManifest, type InventoryLine } from "../../../contracts/backup";
 import { ProblemError } from "../../../contracts/problem";
-import { script } from "./shell";
+import { buildNodeScript } from "./shell";
 
 /** Path, size and hash of a file on the node's disk. */
-export interface FoundFile {
+export interface HashedFile {
   readonly path: string;
   readonly size: number;
   readonly hash: string;
 }
 
-export interface FoundFiles {
-  readonly files: readonly FoundFile[];
+export interface HashedFolder {
+  readonly files: readonly HashedFile[];
   /** Paths of entries that are neither regular files nor folders. */
   readonly others: readonly string[];
 }
 
-const ALGORITHMS = ["sha224", "sha256", "sha384", "sha512"] as const;
-export type Algorithm = (typeof ALGORITHMS)[number];
+const HASH_ALGORITHMS = ["sha224", "sha256", "sha384", "sha512"] as const;
+export type HashAlgorithm = (typeof HASH_ALGORITHMS)[number];
 
 /** Returns the folder, within a restore's folder, that holds the base backup's extracted contents. */
-export function runFolder(folder: string): string {
+export function extractedBackupFolder(folder: string): string {
   return `${folder}/raw${RUN_FOLDER}`;
 }
 
 /** Returns a script that prints a file of the backup, and fails if the file is missing. */
-export function readScript(path: string): string {
-  return script(
+export function readFileScript(path: string): string {
+  return buildNodeScript(
     `[ -f ${quoted(path)} ] || fail ${quoted(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoted(path)}`,
   );
 }
@@ -41,8 +41,8 @@ export function readScript(path: string): string {
  * Returns a script that prints "file<TAB>size<TAB>hash<TAB>path" for every file under a folder. A missing folder counts
  * as empty.
  */
-export function hashScript(folder: string, algorithm: Algorithm = "sha256"): string {
-  return script(
+export function hashFilesScript(folder: string, algorithm: HashAlgorithm = "sha256"): string {
+  return buildNodeScript(
     `[ -d ${quoted(folder)} ] || return 0
 work=$(mktemp -d)
 cd ${quoted(folder)}
@@ -57,8 +57,8 @@ awk 'NR == FNR { hash = $1; path = $0; sub(/^[0-9a-f]+ [ *]\\.\\//, "", path); h
   );
 }
 
-export function parseHashes(lines: readonly string[]): FoundFiles {
-  const files: FoundFile[] = [];
+export function parseHashes(lines: readonly string[]): HashedFolder {
+  const files: HashedFile[] = [];
   const others: string[] = [];
   for (const line of lines) {
     const [kind, size, hash, ...path] = line.split("\t");
@@ -85,11 +85,11 @@ const postgresManifestSchema = z.object({
  * Returns the checksum algorithm of a backup_manifest.
  * @throws Error unless all files use the same supported algorithm
  */
-export function manifestAlgorithm(text: string): Algorithm {
+export function manifestAlgorithm(text: string): HashAlgorithm {
   const named = [
-    ...new Set(postgresManifest(text).Files.map((file) => file["Checksum-Algorithm"]?.toLowerCase() ?? "none")),
+    ...new Set(parsePostgresManifest(text).Files.map((file) => file["Checksum-Algorithm"]?.toLowerCase() ?? "none")),
   ];
-  const found = ALGORITHMS.find((algorithm) => named.length === 1 && named[0] === algorithm);
+  const found = HASH_ALGORITHMS.find((algorithm) => named.length === 1 && named[0] === algorithm);
   if (!found)
     throw new Error(
       `the files of Postgres carry checksums of ${named.join(", ") || "no kind"}, which are too weak; ` +
@@ -98,7 +98,7 @@ export function manifestAlgorithm(text: string): Algorithm {
   return found;
 }
 
-function postgresManifest(text: string): z.infer<typeof postgresManifestSchema> {
+function parsePostgresManifest(text: string): z.infer<typeof postgresManifestSchema> {
   try {
     return postgresManifestSchema.parse(JSON.parse(text));
   } catch {
@@ -120,7 +120,7 @@ const NOT_IN_MANIFEST = [/^backup_manifest$/, /^pg_wal\//, /^postgresql\.auto\.c
  */
 export function postgresProblems(
   text: string,
-  found: FoundFiles,
+  found: HashedFolder,
   manifest: Pick<BackupManifest, "postgres">,
 ): string[] {
   const problems: string[] = [];
@@ -139,7 +139,7 @@ export function postgresProblems(
   )
     problems.push("backup_manifest does not have the checksum that its last line gives");
   const wanted = new Map(
-    postgresManifest(text).Files.map((file) => [
+    parsePostgresManifest(text).Files.map((file) => [
       file.Path ?? Buffer.from(file["Encoded-Path"] ?? "", "hex").toString("latin1"),
       file,
     ]),
@@ -195,27 +195,27 @@ export function parseInventory(lines: readonly string[]): Inventory {
 /** Lists the buckets whose inventory does not match the counts and digest in the backup's manifest. */
 export function inventoryProblems({ lines, digests }: Inventory, buckets: BackupManifest["objects"]): string[] {
   return [...new Set([...Object.keys(buckets), ...digests.keys()])].flatMap((bucket) => {
-    const told = buckets[bucket] ?? { objects: 0, bytes: 0, digest: EMPTY };
+    const expected = buckets[bucket] ?? { objects: 0, bytes: 0, digest: EMPTY_DIGEST };
     const own = lines.filter((line) => line.bucket === bucket);
     const bytes = own.reduce((sum, { size }) => sum + size, 0);
-    if (own.length !== told.objects || bytes !== told.bytes)
+    if (own.length !== expected.objects || bytes !== expected.bytes)
       return [
-        `objects.jsonl has ${own.length} objects with ${bytes} bytes in ${bucket}, but the manifest lists ${told.objects} with ${told.bytes}`,
+        `objects.jsonl has ${own.length} objects with ${bytes} bytes in ${bucket}, but the manifest lists ${expected.objects} with ${expected.bytes}`,
       ];
-    return (digests.get(bucket) ?? EMPTY) === told.digest
+    return (digests.get(bucket) ?? EMPTY_DIGEST) === expected.digest
       ? []
       : [`objects.jsonl's lines of ${bucket} do not have the hash that the manifest gives`];
   });
 }
 
 /** SHA-256 of empty input, which is the digest of an empty bucket. */
-const EMPTY = createHash("sha256").digest("hex");
+const EMPTY_DIGEST = createHash("sha256").digest("hex");
 
 /**
  * Lists the differences between the restored objects and the inventory.
  * @param where path prefix for messages, for example "objects"
  */
-export function objectProblems(inventory: readonly InventoryLine[], found: FoundFiles, where: string): string[] {
+export function objectProblems(inventory: readonly InventoryLine[], found: HashedFolder, where: string): string[] {
   const problems: string[] = [];
   const left = new Map(inventory.map((line) => [`${line.bucket}/${line.key}`, line]));
   if (left.size !== inventory.length)

@@ -4,7 +4,7 @@ import { JOBS } from "../../../contracts/services";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { runScript } from "../../systems/ssh";
 import type { ActionContext } from "./command";
-import { liveDatabaseScript } from "./database";
+import { liveFingerprintScript } from "./database";
 import { parseFingerprint } from "./fingerprint";
 
 export async function fingerprintAction(
@@ -17,7 +17,10 @@ export async function fingerprintAction(
   const fingerprint = parseFingerprint(
     await runScript(
       machine,
-      liveDatabaseScript(`${volumesRoot}/${hostVolume(JOBS.postgres)}`, convexDatabase(env.dataPlane.convexInstance)),
+      liveFingerprintScript(
+        `${volumesRoot}/${hostVolume(JOBS.postgres)}`,
+        convexDatabase(env.dataPlane.convexInstance),
+      ),
       { variables: access.sshVariables, signal },
     ),
   );

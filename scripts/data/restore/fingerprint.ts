@@ -36,7 +36,7 @@ export interface Fingerprint {
 }
 
 const rows = z.number().int().nonnegative();
-const text = z.string().nullish();
+const optionalString = z.string().nullish();
 const lineSchema = z.discriminatedUnion("kind", [
   z.object({
     kind: z.literal("server"),
@@ -52,26 +52,26 @@ const lineSchema = z.discriminatedUnion("kind", [
     table: z.string(),
     id: z.string(),
     bucket: z.string(),
-    key: text,
-    sha256: text,
-    size: text,
+    key: optionalString,
+    sha256: optionalString,
+    size: optionalString,
   }),
 ]);
-type Line = z.infer<typeof lineSchema>;
+type FingerprintLine = z.infer<typeof lineSchema>;
 
 /** Parses the JSON lines that the fingerprint SQL prints. @throws Error if the output is malformed */
 export function parseFingerprint(lines: readonly string[]): Fingerprint {
   const parsed = lines
     .filter((line) => line !== "")
-    .map((line): Line => {
+    .map((line): FingerprintLine => {
       try {
         return lineSchema.parse(JSON.parse(line));
       } catch {
         throw new Error(`unexpected response from Postgres: ${line.slice(0, 200)}`);
       }
     });
-  const of = <K extends Line["kind"]>(kind: K) =>
-    parsed.filter((line): line is Extract<Line, { kind: K }> => line.kind === kind);
+  const of = <K extends FingerprintLine["kind"]>(kind: K) =>
+    parsed.filter((line): line is Extract<FingerprintLine, { kind: K }> => line.kind === kind);
   const [server] = of("server");
   if (!server) throw new ProblemError("no-fingerprint", {}, "Postgres exited before it reported its version");
   return {
@@ -86,8 +86,8 @@ export function parseFingerprint(lines: readonly string[]): Fingerprint {
       id,
       bucket,
       key: key ?? "",
-      sha256: sha256 ? hexOf(sha256) : undefined,
-      size: size ? sizeOf(size) : undefined,
+      sha256: sha256 ? normalizeHash(sha256) : undefined,
+      size: size ? parseInt64(size) : undefined,
     })),
   };
 }
@@ -95,7 +95,7 @@ export function parseFingerprint(lines: readonly string[]): Fingerprint {
 /**
  * Normalizes a SHA-256 to hex. The Convex backend stores base64; the lab's double stores hex or base64, as imported.
  */
-function hexOf(hash: string): string {
+function normalizeHash(hash: string): string {
   return /^[0-9a-f]{64}$/.test(hash) ? hash : Buffer.from(hash, "base64").toString("hex");
 }
 
@@ -103,12 +103,12 @@ function hexOf(hash: string): string {
  * Parses an int64 given as digits (with a decimal point if imported as a float), or as eight little-endian bytes in
  * base64.
  */
-function sizeOf(size: string): number {
+function parseInt64(size: string): number {
   return /^\d+(\.0+)?$/.test(size) ? Number(size) : Number(Buffer.from(size, "base64").readBigInt64LE());
 }
 
 /** Lists the references whose object is missing, or has a different size or hash. */
-export function danglingReferences(
+export function findDanglingReferences(
   references: readonly ObjectReference[],
   inventory: readonly InventoryLine[],
 ): string[] {
@@ -151,7 +151,7 @@ export function serverProblems(
     problems.push(
       `the restored server has the system identifier ${found.systemIdentifier}, and the backup is of ${postgres.systemIdentifier}`,
     );
-  if (major(found.version) !== major(postgres.version))
+  if (majorVersion(found.version) !== majorVersion(postgres.version))
     problems.push(`the restored server is Postgres ${found.version}, and the backup is of ${postgres.version}`);
   if (!found.databases.includes(convexDatabase))
     problems.push(
@@ -163,6 +163,6 @@ export function serverProblems(
   return problems;
 }
 
-function major(version: string): string {
+function majorVersion(version: string): string {
   return version.split(".")[0];
 }

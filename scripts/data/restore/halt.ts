@@ -9,7 +9,7 @@ import { restoredDatabase, tradingAccess } from "../../trading/access";
 import { haltTrading } from "../../trading/operations";
 import { judgeGateways, type TradingState } from "../../trading/state";
 
-const REASON = "restored from a backup; reconcile with the exchange";
+const HALT_REASON = "restored from a backup; reconcile with the exchange";
 
 /**
  * Halts trading without waiting for orders. No API is running, so a "placed" trade in the restored data is not in
@@ -18,7 +18,7 @@ const REASON = "restored from a backup; reconcile with the exchange";
 export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingState> {
   const access = { ...tradingAccess(connection), listDatabases: () => [restoredDatabase(connection)] };
   const options = { wait: Duration.seconds(0), say: () => undefined };
-  return haltTrading(access, { since: now.toISOString(), reason: REASON }, options);
+  return haltTrading(access, { since: now.toISOString(), reason: HALT_REASON }, options);
 }
 
 /**

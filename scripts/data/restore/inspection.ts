@@ -9,13 +9,13 @@ import { inspectScript, parseNodeFacts } from "./node-facts";
 import { type NodeFacts, type RestoreFacts, type UnreachableNode } from "./types";
 
 /** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
-const LEADER_GONE = /^rpc error(?!.*(?:permission denied|acl token))/is;
+const LEADER_UNREACHABLE = /^rpc error(?!.*(?:permission denied|acl token))/is;
 /**
  * Attempts while Nomad has no leader. An election takes a few seconds, and starts only once the leader's loss is
  * detected.
  */
-const ELECTION_TRIES = 10;
-const ELECTION_LOOK = Duration.seconds(2);
+const ELECTION_MAX_ATTEMPTS = 10;
+const ELECTION_RETRY_DELAY = Duration.seconds(2);
 
 /** Inspects every app node over SSH. A node whose inspection fails is returned as unreachable. */
 export function inspectNodes(
@@ -52,14 +52,14 @@ export function inspectNodes(
 export async function inspectJobs(
   access: Pick<RestoreAccess, "jobs">,
   signal?: AbortSignal,
-  every = ELECTION_LOOK,
+  every = ELECTION_RETRY_DELAY,
 ): Promise<NonNullable<RestoreFacts["jobs"]>> {
   for (let tries = 1; ; tries++) {
     try {
       return await access.jobs().facts();
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      if (tries >= ELECTION_TRIES || !LEADER_GONE.test(message))
+      if (tries >= ELECTION_MAX_ATTEMPTS || !LEADER_UNREACHABLE.test(message))
         return { unknown: `${DATA_JOBS.length} jobs could not be queried: ${message}` };
     }
     await sleep(every.milliseconds, undefined, { signal });

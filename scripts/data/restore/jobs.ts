@@ -18,54 +18,60 @@ import type { Allocation } from "../../systems/nomad/schemas";
 export const DATA_JOBS: readonly string[] = [JOBS.postgres, JOBS.objectstore, JOBS.convex];
 
 /** Margin added to a job's kill timeout or health deadline. */
-const ROOM = Duration.seconds(60);
+const TIMEOUT_MARGIN = Duration.seconds(60);
 
 /** Returns the maximum time that a job takes to stop: its kill timeout plus a margin. */
-export function stopTime(env: Pick<Environment, "dataPlane" | "lease">, id: string): Duration {
+export function jobStopTimeout(env: Pick<Environment, "dataPlane" | "lease">, id: string): Duration {
   const kill =
     id === JOBS.worker ? workerKillTimeout(env.lease) : id === JOBS.api ? LONGEST_CALL : env.dataPlane.killTimeout;
-  return kill.plus(ROOM);
+  return kill.plus(TIMEOUT_MARGIN);
 }
 
 /** Returns the maximum time that a job takes to become healthy. */
-export function startTime(env: Pick<Environment, "rollout">): Duration {
-  return statefulDeadline(env).plus(ROOM);
+export function jobStartTimeout(env: Pick<Environment, "rollout">): Duration {
+  return statefulDeadline(env).plus(TIMEOUT_MARGIN);
 }
 
 /**
  * Returns an upper bound on a restore's downtime: the time to stop a running backup and the given jobs, and to start
  * the data plane.
  */
-export function downtimeOf(env: Environment, stopped: readonly string[]): Duration {
-  return [...[JOBS.backup, ...stopped].map((id) => stopTime(env, id)), ...DATA_JOBS.map(() => startTime(env))].reduce(
-    (sum, time) => sum.plus(time),
-  );
+export function maxRestoreDowntime(env: Environment, stopped: readonly string[]): Duration {
+  return [
+    ...[JOBS.backup, ...stopped].map((id) => jobStopTimeout(env, id)),
+    ...DATA_JOBS.map(() => jobStartTimeout(env)),
+  ].reduce((sum, time) => sum.plus(time));
 }
 
-const POLL = Duration.ms(500);
+const POLL_INTERVAL = Duration.ms(500);
 
 /** Time that the API gets to exit before it is killed, when the data node is lost. Enough for an idle API. */
-const LOST_DRAIN = Duration.seconds(3);
+const API_EXIT_GRACE = Duration.seconds(3);
 
 /** Groups of jobs in start order. Jobs in the same tier do not depend on each other. */
-const TIERS: readonly (readonly string[])[] = [[JOBS.postgres, JOBS.objectstore], [JOBS.convex], APP_JOBS];
+const START_TIERS: readonly (readonly string[])[] = [[JOBS.postgres, JOBS.objectstore], [JOBS.convex], APP_JOBS];
 
-type Timings = Pick<Environment, "dataPlane" | "lease" | "rollout">;
+type JobTimeoutSettings = Pick<Environment, "dataPlane" | "lease" | "rollout">;
 
 /**
  * Stops jobs in reverse start order, so that writers stop first.
  * @param lostNode the former data node, if it is down
  */
-export function stopInTiers(jobs: DataJobs, env: Timings, ids: readonly string[], lostNode?: string): Promise<void> {
-  return runTiers([...TIERS].reverse(), ids, (id) => jobs.stop(id, stopTime(env, id), lostNode));
+export function stopInTiers(
+  jobs: DataJobControl,
+  env: JobTimeoutSettings,
+  ids: readonly string[],
+  lostNode?: string,
+): Promise<void> {
+  return runTiers([...START_TIERS].reverse(), ids, (id) => jobs.stop(id, jobStopTimeout(env, id), lostNode));
 }
 
-export function startInTiers(jobs: DataJobs, env: Timings, ids: readonly string[]): Promise<void> {
-  return runTiers(TIERS, ids, (id) => jobs.start(id, startTime(env)));
+export function startInTiers(jobs: DataJobControl, env: JobTimeoutSettings, ids: readonly string[]): Promise<void> {
+  return runTiers(START_TIERS, ids, (id) => jobs.start(id, jobStartTimeout(env)));
 }
 
 async function runTiers(
-  tiers: typeof TIERS,
+  tiers: typeof START_TIERS,
   ids: readonly string[],
   change: (id: string) => Promise<void>,
 ): Promise<void> {
@@ -73,7 +79,7 @@ async function runTiers(
 }
 
 /** The Nomad job operations that a restore needs. */
-export interface DataJobs {
+export interface DataJobControl {
   facts(): Promise<readonly JobFacts[]>;
   /**
    * Stops a job and waits until all its allocations have ended.
@@ -107,7 +113,7 @@ export function pinnedNode(job: RegisteredJob): string | undefined {
   );
 }
 
-export class NomadDataJobs implements DataJobs {
+export class NomadDataJobs implements DataJobControl {
   private readonly api: NomadApi;
   private readonly operator: NomadOperator;
   private readonly namespace: string;
@@ -137,7 +143,7 @@ export class NomadDataJobs implements DataJobs {
       const left = await pollUntil(
         async () => (await this.api.allocations(id)).filter(isLeft),
         ({ length }) => length === 0,
-        { ms: LOST_DRAIN.milliseconds, everyMs: POLL.milliseconds },
+        { ms: API_EXIT_GRACE.milliseconds, everyMs: POLL_INTERVAL.milliseconds },
       );
       // Signalling fails for an allocation that has just ended. The wait below reports any that is still running.
       await Promise.allSettled(left.map(({ ID }) => this.operator.signalAllocation(ID, "SIGKILL")));
@@ -166,7 +172,7 @@ export class NomadDataJobs implements DataJobs {
     if (job.Stop) await this.operator.register(job);
     const counts = ({ ID }: Allocation): boolean => !job.Stop || !before.has(ID);
     const deploys = job.TaskGroups.some(({ Update }) => Update != null);
-    await this.until(
+    await this.waitForAllocations(
       id,
       within,
       (allocations) => allocations.some((allocation) => counts(allocation) && isHealthy(allocation, deploys)),
@@ -177,7 +183,7 @@ export class NomadDataJobs implements DataJobs {
   }
 
   private awaitStop(id: string, within: Duration, isLeft: (allocation: Allocation) => boolean): Promise<void> {
-    return this.until(
+    return this.waitForAllocations(
       id,
       within,
       (allocations) => !allocations.some(isLeft),
@@ -187,16 +193,16 @@ export class NomadDataJobs implements DataJobs {
     );
   }
 
-  private async until(
+  private async waitForAllocations(
     id: string,
     within: Duration,
     done: (allocations: readonly Allocation[]) => boolean,
     problem: string,
-    complaint: (seen: string) => string,
+    formatMessage: (seen: string) => string,
   ): Promise<void> {
     const allocations = await pollUntil(() => this.api.allocations(id), done, {
       ms: within.milliseconds,
-      everyMs: POLL.milliseconds,
+      everyMs: POLL_INTERVAL.milliseconds,
     });
     if (done(allocations)) return;
     const seen =
@@ -204,7 +210,7 @@ export class NomadDataJobs implements DataJobs {
         .filter(({ DesiredStatus, ClientStatus }) => DesiredStatus === "run" || ClientStatus === "running")
         .map(({ ID, ClientStatus }) => `allocation ${ID.slice(0, 8)}: ${ClientStatus}`)
         .join(", ") || "no allocation";
-    throw new ProblemError(problem, { id, seen }, complaint(seen));
+    throw new ProblemError(problem, { id, seen }, formatMessage(seen));
   }
 }
 

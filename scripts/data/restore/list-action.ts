@@ -4,13 +4,13 @@ import type { ActionContext } from "./command";
 import { newestPoint } from "./points";
 import { findBackups, readManifests } from "./points-source";
 import { formatRange, recoverableRanges } from "./ranges";
-import { age, formatPoints } from "./text";
+import { formatBackupAge, formatPoints } from "./text";
 import { recoveryTime } from "./types";
 
 /** Number of backups listed without `--all`, chosen to fit one terminal screen. */
-const SHOWN = 12;
+const MAX_LISTED_BACKUPS = 12;
 
-export async function listAction(
+export async function listBackupsAction(
   context: ActionContext,
   { from, all }: { readonly from: string; readonly all: boolean },
 ): Promise<number> {
@@ -18,7 +18,7 @@ export async function listAction(
   const listing = progress.step("list the backups");
   const backups = await findBackups(context, from);
   const { source, bases } = backups;
-  const shown = all ? bases : bases.slice(0, SHOWN);
+  const shown = all ? bases : bases.slice(0, MAX_LISTED_BACKUPS);
   const manifests = await readManifests(context, backups, shown);
   listing.done(`${pluralize(bases.length, "base backup")} ${source.kind === "s3" ? "in S3" : `on ${source.node}`}`);
   const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
@@ -53,4 +53,5 @@ export async function listAction(
   return bases.length > 0 ? 0 : 1;
 }
 
-const formatLag = (seconds: number): string => (seconds < 600 ? `${seconds.toFixed(1)} s` : age(seconds * 1_000));
+const formatLag = (seconds: number): string =>
+  seconds < 600 ? `${seconds.toFixed(1)} s` : formatBackupAge(seconds * 1_000);

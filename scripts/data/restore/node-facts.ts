@@ -4,37 +4,43 @@ import { quoted } from "../../../contracts/shell";
 import { LOCAL_REPOSITORY, BACKUP_MOUNT } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
-import { ownerFolder, parseOwner, WHOSE } from "./owner";
+import { lockFolder, parseOwner, PRINT_LOCK_OWNER } from "./owner";
 import { parseRecord, PRINT_RECORD } from "./record";
-import { CONTAINER_LABEL, script } from "./shell";
-import { RESTORE_PREFIX, RESTORED_VOLUMES, type NodeFacts, type RestoredFolder, type VolumeFacts } from "./types";
+import { CONTAINER_LABEL, buildNodeScript } from "./shell";
+import {
+  RESTORE_FOLDER_PREFIX,
+  RESTORED_VOLUMES,
+  type NodeFacts,
+  type RestoredFolder,
+  type VolumeFacts,
+} from "./types";
 
 /** Programs that the restore scripts need on a node, in addition to the basic POSIX utilities. */
-const PROGRAMS = ["docker", "tar", "sha256sum", "find", "df", "awk", "base64", "findmnt"] as const;
+const REQUIRED_PROGRAMS = ["docker", "tar", "sha256sum", "find", "df", "awk", "base64", "findmnt"] as const;
 
 /** File that marks a folder as created by a restore, and holds its state: "unfinished" or "proven". */
 export const STATE_FILE = "gvfx-restore";
 /** Infix in the name of a volume's pre-restore data: `<volume>.before-restore-<timestamp>`. */
-export const ASIDE = ".before-restore-";
+export const BEFORE_RESTORE_INFIX = ".before-restore-";
 /** Infix in the name of the data that `--undo` replaced: `<volume>.undone-<timestamp>`. */
-export const UNDONE = ".undone-";
+export const UNDONE_INFIX = ".undone-";
 /**
  * File in a restore's folder that holds the swap's timestamp. It exists from before the first rename until after the
  * last.
  */
-export const STAMP_FILE = "stamp";
+export const SWAP_TIMESTAMP_FILE = "stamp";
 /** Marker file in a node's volumesRoot that exists while an undo is in progress. */
-export const UNDO_FILE = ".gvfx-restore-undo";
+export const UNDO_MARKER_FILE = ".gvfx-restore-undo";
 
 /**
  * Shell code that prints "begun FOLDER" for each unfinished swap, and "undoing" for an unfinished undo. Requires $root.
  */
-export const HALF_DONE = `for half in "$root"/${RESTORE_PREFIX}*/${STAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
-[ ! -e "$root/${UNDO_FILE}" ] || echo undoing`;
+export const PRINT_UNFINISHED_SWAPS = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
+[ ! -e "$root/${UNDO_MARKER_FILE}" ] || echo undoing`;
 
 /** Returns a quick script that reports only unfinished swaps and undos. */
-export function halfDoneScript(volumesRoot: string): string {
-  return script(`root=${quoted(volumesRoot)}\n${HALF_DONE}`);
+export function unfinishedSwapsScript(volumesRoot: string): string {
+  return buildNodeScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS}`);
 }
 
 /** Returns the path of the restic repository on a node. */
@@ -47,7 +53,7 @@ export function repositoryFolder(volumesRoot: string): string {
  * found through mountinfo, which identifies a bind mount by its device and its path in that file system, regardless of
  * the mount point.
  */
-export const USERS_OF_VOLUME = `users_of() {
+export const VOLUME_USERS_FUNCTION = `users_of() {
   docker ps --filter "volume=$1" --format 'container {{.Names}}' 2>/dev/null || true
   [ -d "$1" ] || return 0
   at=$(findmnt --noheadings --first-only --output TARGET --target "$1")
@@ -62,22 +68,22 @@ export const USERS_OF_VOLUME = `users_of() {
  * @param images references of the images that a restore needs
  */
 export function inspectScript(volumesRoot: string, images: readonly string[]): string {
-  return script(
+  return buildNodeScript(
     loadShellScript("scripts/data/restore/inspect-node.sh", {
       VOLUMES_ROOT: quoted(volumesRoot),
-      PROGRAMS: PROGRAMS.join(" "),
+      PROGRAMS: REQUIRED_PROGRAMS.join(" "),
       REPOSITORY_CONFIG: quoted(`${repositoryFolder(volumesRoot)}/config`),
-      DEFINE_USERS_OF: USERS_OF_VOLUME,
+      DEFINE_USERS_OF: VOLUME_USERS_FUNCTION,
       VOLUMES: RESTORED_VOLUMES.map(quoted).join(" "),
       IMAGES: images.map(quoted).join(" "),
-      RESTORE_PREFIX,
+      RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
       STATE_FILE,
       PRINT_RECORD,
-      PRINT_UNFINISHED_SWAPS: HALF_DONE,
-      BEFORE_RESTORE: ASIDE,
-      UNDONE,
-      LOCK_FOLDER: quoted(ownerFolder(volumesRoot)),
-      PRINT_LOCK_OWNER: WHOSE,
+      PRINT_UNFINISHED_SWAPS,
+      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
+      UNDONE: UNDONE_INFIX,
+      LOCK_FOLDER: quoted(lockFolder(volumesRoot)),
+      PRINT_LOCK_OWNER,
       CONTAINER_LABEL,
     }),
   );
@@ -113,7 +119,7 @@ export function parseNodeFacts(name: string, volumesRoot: string, lines: readonl
     restored: values("restored").flatMap((line): RestoredFolder[] => {
       const [state, path] = line.split(" ");
       if (state !== "unfinished" && state !== "proven") return [];
-      const short = path.slice(path.lastIndexOf(RESTORE_PREFIX) + RESTORE_PREFIX.length);
+      const short = path.slice(path.lastIndexOf(RESTORE_FOLDER_PREFIX) + RESTORE_FOLDER_PREFIX.length);
       const record =
         state === "proven"
           ? parseRecord(

@@ -4,9 +4,9 @@ import { posix } from "node:path";
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
 import { mirroredObjectSchema, type MirroredObject } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
-import type { FoundFiles } from "./files";
+import type { HashedFolder } from "./files";
 import { VerificationFailed } from "./operations";
-import { script } from "./shell";
+import { buildNodeScript } from "./shell";
 
 export interface ObjectVersion extends MirroredObject {
   /** Name of the file that holds this version's content. */
@@ -15,7 +15,7 @@ export interface ObjectVersion extends MirroredObject {
 
 /** Returns a script that prints every line of each object version's metadata file as "./NAME.json:LINE". */
 export function listVersionsScript(objects: string): string {
-  return script(`[ -d ${quoted(objects)} ] || return 0
+  return buildNodeScript(`[ -d ${quoted(objects)} ] || return 0
 cd ${quoted(objects)}
 find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
 }
@@ -26,7 +26,7 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
  * @param found the hashed files in the same folder
  * @throws VerificationFailed if a version is missing or damaged
  */
-export function chooseVersions(lines: readonly string[], found: FoundFiles, to: Date): ObjectVersion[] {
+export function chooseVersions(lines: readonly string[], found: HashedFolder, to: Date): ObjectVersion[] {
   const texts = new Map<string, string>();
   for (const line of lines) {
     const [, name, text] = /^\.\/(.+?)\.json:(.*)$/s.exec(line) ?? [];
@@ -40,7 +40,7 @@ export function chooseVersions(lines: readonly string[], found: FoundFiles, to: 
     if (name === undefined || Number(modified) > to.getTime()) continue;
     const version = parseVersion(name, texts.get(name) ?? "");
     if (!version) problems.push(`the stream's objects/${path} is damaged`);
-    else if (!isBefore(version, newest.get(pathOf(version)))) newest.set(pathOf(version), version);
+    else if (!isOlderThan(version, newest.get(objectPath(version)))) newest.set(objectPath(version), version);
   }
   for (const [path, { name, size, sha256 }] of newest) {
     const file = files.get(name);
@@ -56,12 +56,12 @@ export function chooseVersions(lines: readonly string[], found: FoundFiles, to: 
 
 /** Returns a script that moves each object version from the stream's folder to its bucket and key. */
 export function overlayScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
-  const folders = new Set(versions.map((version) => posix.dirname(`${into}/${pathOf(version)}`)));
-  return script(
+  const folders = new Set(versions.map((version) => posix.dirname(`${into}/${objectPath(version)}`)));
+  return buildNodeScript(
     [
       ":",
       ...[...folders].map((folder) => `mkdir -p ${quoted(folder)}`),
-      ...versions.map((each) => `mv -fT ${quoted(`${from}/${each.name}`)} ${quoted(`${into}/${pathOf(each)}`)}`),
+      ...versions.map((each) => `mv -fT ${quoted(`${from}/${each.name}`)} ${quoted(`${into}/${objectPath(each)}`)}`),
     ].join("\n"),
   );
 }
@@ -74,7 +74,7 @@ export function overlayInventory(base: readonly InventoryLine[], versions: reado
     sha256,
     contentType,
   }));
-  return [...new Map([...base, ...lines].map((line) => [pathOf(line), line])).values()];
+  return [...new Map([...base, ...lines].map((line) => [objectPath(line), line])).values()];
 }
 
 /** Computes each bucket's counts and digest from an inventory, in the manifest's format. */
@@ -104,17 +104,17 @@ export function summarizeBuckets(
 function parseVersion(name: string, text: string): ObjectVersion | undefined {
   try {
     const version = mirroredObjectSchema.parse(JSON.parse(text));
-    const parts = pathOf(version).split("/");
+    const parts = objectPath(version).split("/");
     return parts.some((part) => ["", ".", ".."].includes(part)) ? undefined : { ...version, name };
   } catch {
     return undefined;
   }
 }
 
-function isBefore(version: ObjectVersion, other: ObjectVersion | undefined): boolean {
+function isOlderThan(version: ObjectVersion, other: ObjectVersion | undefined): boolean {
   return other !== undefined && Date.parse(version.modified) < Date.parse(other.modified);
 }
 
-function pathOf({ bucket, key }: Pick<InventoryLine, "bucket" | "key">): string {
+function objectPath({ bucket, key }: Pick<InventoryLine, "bucket" | "key">): string {
   return `${bucket}/${key}`;
 }

@@ -4,12 +4,12 @@
 import { loadShellScript } from "../../../constructs/shell-script";
 import { OBJECT_SERVER } from "../../../contracts/images";
 import { quoted } from "../../../contracts/shell";
-import { envFile, RUN_LABEL, script } from "./shell";
+import { envFile, RUN_LABEL_OPTION, buildNodeScript } from "./shell";
 
 /** Startup timeout. MinIO normally responds within seconds, so a minute indicates an unhealthy machine. */
-const START_SECONDS = 60;
+const START_TIMEOUT_SECONDS = 60;
 
-export interface ObjectLoad {
+export interface LoadObjectsOptions {
   readonly serverImage: string;
   readonly clientImage: string;
   /** Source folder, with one subfolder per bucket. */
@@ -27,7 +27,7 @@ export interface ObjectLoad {
   readonly rootPassword: string;
 }
 
-const SERVE = `exec ${OBJECT_SERVER} server --address 127.0.0.1:9000 /data`;
+const MINIO_SERVER_COMMAND = `exec ${OBJECT_SERVER} server --address 127.0.0.1:9000 /data`;
 
 /**
  * Returns a script that starts MinIO on a new volume without a network, loads every bucket, and prints "loaded BUCKET"
@@ -42,20 +42,20 @@ export function loadObjectsScript({
   buckets,
   rootUser,
   rootPassword,
-}: ObjectLoad): string {
+}: LoadObjectsOptions): string {
   const clientScript = loadShellScript("scripts/data/restore/load-buckets.sh", {
-    MAX_TRIES: START_SECONDS * 5,
-    START_TIMEOUT_SECONDS: START_SECONDS,
+    MAX_TRIES: START_TIMEOUT_SECONDS * 5,
+    START_TIMEOUT_SECONDS,
   });
-  return script(
+  return buildNodeScript(
     loadShellScript("scripts/data/restore/load-objects.sh", {
       VOLUME: quoted(volume),
       SOURCE_FOLDER: quoted(from),
       READ_BACK_FOLDER: quoted(readBack),
       BUCKETS: quoted(buckets.join(" ")),
-      RUN_LABEL,
+      RUN_LABEL: RUN_LABEL_OPTION,
       SERVER_IMAGE: quoted(serverImage),
-      SERVER_COMMAND: quoted(SERVE),
+      SERVER_COMMAND: quoted(MINIO_SERVER_COMMAND),
       CLIENT_IMAGE: quoted(clientImage),
       CLIENT_SCRIPT: quoted(clientScript),
     }),

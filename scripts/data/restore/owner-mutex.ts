@@ -6,28 +6,28 @@ import { runScript } from "../../systems/ssh";
 import type { ActionContext } from "./command";
 import {
   cleanUpScript,
-  MINE,
-  ownerFolder,
-  ownerProblem,
-  ownScript,
+  LOCK_ACQUIRED,
+  lockFolder,
+  lockHeldProblem,
+  acquireLockScript,
   parseOwner,
-  releaseScript,
+  releaseLockScript,
   type RestoreRun,
 } from "./owner";
 
-const RUN_ID = /^[0-9a-f]{12}$/;
+const RUN_ID_PATTERN = /^[0-9a-f]{12}$/;
 
 /**
  * Creates a restore run with a random id, and the mutex that locks the node for it. If the node is already locked, the
  * mutex throws an error that names the holder.
  * @param takeOver id of a run that the operator declares dead
  */
-export function createRun(
+export function createRestoreRun(
   { env, access, now, logError }: Pick<ActionContext, "env" | "access" | "now" | "logError">,
   node: string,
   takeOver: string | undefined,
 ): { readonly run: RestoreRun; readonly mutex: () => Promise<HeldMutex> } {
-  if (takeOver !== undefined && !RUN_ID.test(takeOver))
+  if (takeOver !== undefined && !RUN_ID_PATTERN.test(takeOver))
     throw new Error(
       `--take-over ${takeOver} is not a run id, so nothing was changed. Fix: give the twelve hex digits shown in the refusal`,
     );
@@ -35,15 +35,15 @@ export function createRun(
     runScript(access.machine(name), text, { variables: access.sshVariables });
   const run: RestoreRun = {
     id: randomBytes(6).toString("hex"),
-    owner: ownerFolder(env.nodes.find(({ name }) => name === node)!.volumesRoot),
+    owner: lockFolder(env.nodes.find(({ name }) => name === node)!.volumesRoot),
     takenOver: takeOver,
   };
   return { run, mutex };
 
   async function mutex(): Promise<HeldMutex> {
-    const answer = await on(node, ownScript(run, `${hostname()} ${now().toISOString()}`));
-    if (!answer.includes(MINE)) {
-      const { what, fix } = ownerProblem(node, run.owner, parseOwner(answer));
+    const answer = await on(node, acquireLockScript(run, `${hostname()} ${now().toISOString()}`));
+    if (!answer.includes(LOCK_ACQUIRED)) {
+      const { what, fix } = lockHeldProblem(node, run.owner, parseOwner(answer));
       throw new Error(`${what}; nothing was changed; ${fix}`);
     }
     // The dead run may have read its backups on another node.
@@ -57,7 +57,7 @@ export function createRun(
   }
 
   async function release(): Promise<void> {
-    await on(node, releaseScript(run)).catch((error: unknown) =>
+    await on(node, releaseLockScript(run)).catch((error: unknown) =>
       logError(
         `the restore lock on ${node} could not be released (${error instanceof Error ? error.message : String(error)}), ` +
           `so the next restore will be refused. Fix: run that one with --take-over ${run.id}`,

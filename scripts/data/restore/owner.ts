@@ -3,7 +3,7 @@
  * node's volumesRoot, containing one file named after the owning run's id.
  */
 import { quoted } from "../../../contracts/shell";
-import { CONTAINER_LABEL, script, SECRETS_PREFIX } from "./shell";
+import { CONTAINER_LABEL, buildNodeScript, SECRETS_PREFIX } from "./shell";
 import type { RestoreProblem, RunOwner } from "./types";
 
 /** One invocation of a command that changes restore data on a node. */
@@ -17,14 +17,14 @@ export interface RestoreRun {
 }
 
 /** The line that acquireLockScript prints when it has acquired the lock. */
-export const MINE = "mine";
+export const LOCK_ACQUIRED = "mine";
 
-export function ownerFolder(volumesRoot: string): string {
+export function lockFolder(volumesRoot: string): string {
   return `${volumesRoot}/.gvfx-restore-owner`;
 }
 
 /** Shell code that prints "owner RUN HOST SINCE" for the run that holds the lock. Requires $owner. */
-export const WHOSE = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
+export const PRINT_LOCK_OWNER = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
 
 /** Parses the output of PRINT_LOCK_OWNER. Returns undefined if no run holds the lock. */
 export function parseOwner(lines: readonly string[]): RunOwner | undefined {
@@ -36,7 +36,7 @@ export function parseOwner(lines: readonly string[]): RunOwner | undefined {
  * Explains that another run holds the node's lock, and how to take it over if that run is dead.
  * @param owner undefined while the lock is being created or removed
  */
-export function ownerProblem(node: string, folder: string, owner: RunOwner | undefined): RestoreProblem {
+export function lockHeldProblem(node: string, folder: string, owner: RunOwner | undefined): RestoreProblem {
   if (!owner)
     return {
       what: `another restore on ${node} is starting or finishing, or was interrupted as it started`,
@@ -50,13 +50,13 @@ export function ownerProblem(node: string, folder: string, owner: RunOwner | und
 }
 
 /** Prefixes a script with the run's id, which then labels its containers and secret folders. */
-export function ofRun({ id }: Pick<RestoreRun, "id">, text: string): string {
+export function withRunId({ id }: Pick<RestoreRun, "id">, text: string): string {
   return `gvfx_run=${quoted(id)}\n${text}`;
 }
 
 /** Prefixes a script with the run's id and lock path, so that it fails if another run has taken over the lock. */
-export function ofOwner({ id, owner }: Pick<RestoreRun, "id" | "owner">, text: string): string {
-  return ofRun({ id }, `gvfx_owner=${quoted(owner)}\n${text}`);
+export function withLockCheck({ id, owner }: Pick<RestoreRun, "id" | "owner">, text: string): string {
+  return withRunId({ id }, `gvfx_owner=${quoted(owner)}\n${text}`);
 }
 
 /**
@@ -65,35 +65,35 @@ export function ofOwner({ id, owner }: Pick<RestoreRun, "id" | "owner">, text: s
  * succeeds.
  * @param who the operator's host name and the current time
  */
-export function ownScript({ id, owner, takenOver }: RestoreRun, who: string): string {
+export function acquireLockScript({ id, owner, takenOver }: RestoreRun, who: string): string {
   const take =
     takenOver === undefined
       ? ""
       : `if [ -e "$owner/${takenOver}" ]; then
-${removeWork(takenOver)}
+${removeRunResourcesCommands(takenOver)}
 fi
 `;
-  return script(`owner=${quoted(owner)}
+  return buildNodeScript(`owner=${quoted(owner)}
 ${take}if ${takenOver === undefined ? "" : `mv "$owner/${takenOver}" "$owner/${id}" 2>/dev/null || `}problem=$(mkdir "$owner" 2>&1); then
   printf '%s\\n' ${quoted(who)} >"$owner/${id}"
-  echo ${MINE}
+  echo ${LOCK_ACQUIRED}
 else
   [ -d "$owner" ] || fail "the restore lock cannot be created on this node: $problem"
-  ${WHOSE}
+  ${PRINT_LOCK_OWNER}
 fi`);
 }
 
 /** Returns a script that releases the lock. It does nothing if another run has taken the lock over. */
-export function releaseScript({ id, owner }: RestoreRun): string {
-  return script(`if rm ${quoted(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoted(owner)}; fi`);
+export function releaseLockScript({ id, owner }: RestoreRun): string {
+  return buildNodeScript(`if rm ${quoted(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoted(owner)}; fi`);
 }
 
-function removeWork(run: string): string {
+function removeRunResourcesCommands(run: string): string {
   return `docker ps --all --quiet --filter label=${CONTAINER_LABEL}=${run} | xargs -r docker rm --force >/dev/null
 rm -rf ${SECRETS_PREFIX}${run}.*`;
 }
 
 /** Returns a script that removes the containers and secrets of only the given runs. */
 export function cleanUpScript(runs: readonly string[]): string {
-  return script(runs.map(removeWork).join("\n"));
+  return buildNodeScript(runs.map(removeRunResourcesCommands).join("\n"));
 }

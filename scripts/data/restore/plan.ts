@@ -4,7 +4,7 @@
  * renames, and restarts them. A backup that cannot be restored therefore causes no downtime.
  */
 import { JOBS } from "../../../contracts/services";
-import { ownerFolder, ownerProblem } from "./owner";
+import { lockFolder, lockHeldProblem } from "./owner";
 import {
   APP_JOBS,
   discardCommand,
@@ -24,19 +24,19 @@ import {
 /** Order in which jobs are stopped: the writers before the stores that they write to. */
 const STOP_ORDER: readonly string[] = [JOBS.worker, JOBS.api, JOBS.convex, JOBS.objectstore, JOBS.postgres];
 /** Disk space margin for the WAL that recovery writes, and for file system overhead. */
-const ROOM_FACTOR = 1.1;
+const DISK_SPACE_FACTOR = 1.1;
 
 /** Warning about legacy processes, which a restore can neither detect nor stop. */
-export const ELSEWHERE =
+export const LEGACY_WRITERS_WARNING =
   "a restore does not stop a legacy worker or API that uses this Convex: " +
   "stop it yourself first, and keep it stopped until the orders are reconciled";
 
-export type Planned = { readonly plan: RestorePlan } | { readonly problems: readonly RestoreProblem[] };
+export type PlanResult = { readonly plan: RestorePlan } | { readonly problems: readonly RestoreProblem[] };
 
 /** Returns the restore plan, or all the problems that block it. */
-export function planRestore(facts: RestoreFacts, request: RestoreRequest): Planned {
+export function planRestore(facts: RestoreFacts, request: RestoreRequest): PlanResult {
   const target = facts.nodes.find(({ name }) => name === request.target);
-  if (!target || isUnreachable(target)) return { problems: [unreachable(facts, request, target?.silent)] };
+  if (!target || isUnreachable(target)) return { problems: [unreachableTargetProblem(facts, request, target?.silent)] };
   const folder = restoreFolder(target.volumesRoot, request.point);
   const proven =
     request.mode === "in-place"
@@ -45,14 +45,14 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Plann
   const ready = proven !== undefined;
   const jobs = jobsToStop(facts, target.name);
   const problems = [
-    ...programProblems(target),
+    ...missingProgramProblems(target),
     ...(target.owner && target.owner.run !== request.takeOver
-      ? [ownerProblem(target.name, ownerFolder(target.volumesRoot), target.owner)]
+      ? [lockHeldProblem(target.name, lockFolder(target.volumesRoot), target.owner)]
       : []),
-    ...containerProblems(target),
-    ...(ready ? [] : [...sourceProblems(facts, request), ...roomProblems(facts, target)]),
+    ...runningRestoreProblems(target),
+    ...(ready ? [] : [...sourceProblems(facts, request), ...diskSpaceProblems(facts, target)]),
     ...(request.mode === "in-place" ? inPlaceProblems(facts, request, target) : []),
-    ...(request.mode === "in-place" ? [] : restoredProblems(facts, request, target, folder)),
+    ...(request.mode === "in-place" ? [] : alreadyRestoredProblems(facts, request, target, folder)),
   ];
   if (problems.length > 0) return { problems };
   return {
@@ -62,16 +62,16 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Plann
       begun: proven?.begun ?? false,
       folder,
       steps: [
-        ...(ready ? [] : besideSteps(request, target)),
+        ...(ready ? [] : fetchAndVerifySteps(request, target)),
         ...(request.mode === "in-place" ? swapSteps(jobs, lostDataNode(facts, target.name)) : []),
         ...(request.mode === "rehearse" ? [{ kind: "remove" } as const] : []),
       ],
-      notes: notes(facts, request, target, folder, ready, jobs),
+      notes: planNotes(facts, request, target, folder, ready, jobs),
     },
   };
 }
 
-function besideSteps({ from, point }: RestoreRequest, target: NodeFacts): RestoreStep[] {
+function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts): RestoreStep[] {
   const way = from.kind === "s3" ? "s3" : from.node === target.name ? "same-node" : "stream";
   return [
     ...(target.missingImages.length > 0
@@ -122,7 +122,7 @@ function lostDataNode({ jobs, nodes }: RestoreFacts, target: string): string | u
   return node !== target && nodes.some((each) => each.name === node && isUnreachable(each)) ? node : undefined;
 }
 
-function unreachable(
+function unreachableTargetProblem(
   { gvfx, nodes }: RestoreFacts,
   { target, mode }: RestoreRequest,
   why: string | undefined,
@@ -144,7 +144,7 @@ function unreachable(
   };
 }
 
-function programProblems({ name, missingPrograms }: NodeFacts): RestoreProblem[] {
+function missingProgramProblems({ name, missingPrograms }: NodeFacts): RestoreProblem[] {
   return missingPrograms.length === 0
     ? []
     : [
@@ -157,7 +157,7 @@ function programProblems({ name, missingPrograms }: NodeFacts): RestoreProblem[]
       ];
 }
 
-function containerProblems({ name, restoreContainers }: NodeFacts): RestoreProblem[] {
+function runningRestoreProblems({ name, restoreContainers }: NodeFacts): RestoreProblem[] {
   return restoreContainers.length === 0
     ? []
     : [
@@ -188,17 +188,17 @@ function sourceProblems({ nodes }: RestoreFacts, { from }: RestoreRequest): Rest
       ];
 }
 
-function roomProblems(
+function diskSpaceProblems(
   { bytes, objectBytes, gvfx, environment }: RestoreFacts,
   { name, volumesRoot, freeBytes }: NodeFacts,
 ): RestoreProblem[] {
   // Objects need space twice more: once in the object store, and once when they are read back.
-  const needed = Math.ceil((bytes + 2 * objectBytes) * ROOM_FACTOR);
+  const needed = Math.ceil((bytes + 2 * objectBytes) * DISK_SPACE_FACTOR);
   return freeBytes >= needed
     ? []
     : [
         {
-          what: `${name} has ${mebibytes(freeBytes)} free at ${volumesRoot}, and this restore needs ${mebibytes(needed)}: it is written alongside the existing data`,
+          what: `${name} has ${formatMebibytes(freeBytes)} free at ${volumesRoot}, and this restore needs ${formatMebibytes(needed)}: it is written alongside the existing data`,
           fix: `free disk space on ${name}; to delete what earlier restores left: ${discardCommand(gvfx, environment, name)}`,
         },
       ];
@@ -252,7 +252,7 @@ function inPlaceProblems(
   return problems;
 }
 
-function restoredProblems(
+function alreadyRestoredProblems(
   { gvfx, environment }: RestoreFacts,
   request: RestoreRequest,
   target: NodeFacts,
@@ -269,7 +269,7 @@ function restoredProblems(
     : [];
 }
 
-function notes(
+function planNotes(
   { jobs, gvfx, dataNode, nodes, environment }: RestoreFacts,
   request: RestoreRequest,
   target: NodeFacts,
@@ -283,7 +283,7 @@ function notes(
   const list: string[] = [];
   if (ready)
     list.push(
-      `${folder} holds this restore point, already verified, and is put in place unchanged${contents(target.restored.find(({ path }) => path === folder)?.record)}`,
+      `${folder} holds this restore point, already verified, and is put in place unchanged${describeRecord(target.restored.find(({ path }) => path === folder)?.record)}`,
     );
   if (mode === "beside")
     list.push(
@@ -309,12 +309,12 @@ function notes(
   list.push(
     "writes after the restore point are not restored: later orders exist only at the exchange; reconcile them before trading resumes (docs/runbooks/resume-trading.md)",
   );
-  list.push(ELSEWHERE);
+  list.push(LEGACY_WRITERS_WARNING);
   if (!stopped.some((id) => !APP_JOBS.includes(id)) && Array.isArray(jobs))
     list.push(
       `no data-plane job is pinned to ${target.name} yet (${jobs
         .filter(({ id }) => !APP_JOBS.includes(id))
-        .map(pinned)
+        .map(describeJobPlacement)
         .join(", ")}); deploy it next: ${gvfx} deploy data-plane --alone`,
     );
   if (silent.length > 0)
@@ -324,7 +324,7 @@ function notes(
   return list;
 }
 
-function contents(record: RestoreRecord | undefined): string {
+function describeRecord(record: RestoreRecord | undefined): string {
   if (!record) return "";
   const { postgres, objects } = record.manifest;
   return (
@@ -333,10 +333,10 @@ function contents(record: RestoreRecord | undefined): string {
   );
 }
 
-function pinned({ id, node, state }: JobFacts): string {
+function describeJobPlacement({ id, node, state }: JobFacts): string {
   return `${id}: ${state === "absent" ? "absent" : node === undefined ? "not pinned" : `pinned to ${node}`}`;
 }
 
-function mebibytes(bytes: number): string {
+function formatMebibytes(bytes: number): string {
   return `${Math.ceil(bytes / 2 ** 20)} MiB`;
 }

@@ -13,15 +13,15 @@ import { JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
 import { repositoryFolder } from "./node-facts";
-import type { BaseBackup, Catalog, StreamState } from "./ranges";
-import { resticContainer, secretsOf, UNREADABLE, type Repository } from "./repository";
-import { script } from "./shell";
+import type { BaseBackup, BackupCatalog, StreamState } from "./ranges";
+import { resticDockerCommand, repositorySecrets, FAIL_WITH_RESTIC_ERROR, type Repository } from "./repository";
+import { buildNodeScript } from "./shell";
 
 /**
  * Folder in the backup volume that caches manifests as `<snapshot id>.json`. Each restic start spends half a second
  * deriving its key.
  */
-const MANIFEST_CACHE = "manifests";
+const MANIFEST_CACHE_FOLDER = "manifests";
 /**
  * Limit on parallel `restic dump` processes. Each uses a core and up to 64 MiB for key derivation, on a node that may
  * be trading.
@@ -33,7 +33,7 @@ export const NO_REPOSITORY = "no repository";
  * Returns the scripts' preamble. It traps SIGPIPE so that secrets are still removed when the caller disconnects because
  * another node answered first.
  */
-const begin = (volumesRoot: string): string => `trap 'exit 141' PIPE
+const scriptPreamble = (volumesRoot: string): string => `trap 'exit 141' PIPE
 volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
 
 /**
@@ -49,20 +49,20 @@ done`;
  * Returns a script that prints the node's time, live streams, snapshots and cached manifests. It starts restic once,
  * and takes no lock.
  */
-export function listScript(repository: Repository, volumesRoot: string): string {
+export function listBackupsScript(repository: Repository, volumesRoot: string): string {
   const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY}; return; }\n${PRINT_STREAMS}`;
-  return script(
-    `${begin(volumesRoot)}
+  return buildNodeScript(
+    `${scriptPreamble(volumesRoot)}
 echo connected
 ${repository.place.kind === "local" ? local : ""}
 echo "now $(date +%s.%N)"
-if ! snapshots=$(${resticContainer(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
+if ! snapshots=$(${resticDockerCommand(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
   problem=$(cat "$secrets/errors")
-  ${UNREADABLE}
+  ${FAIL_WITH_RESTIC_ERROR}
 fi
 printf 'snapshots %s\\n' "$snapshots"
-awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE}/*.json 2>/dev/null || true`,
-    secretsOf(repository),
+awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE_FOLDER}/*.json 2>/dev/null || true`,
+    repositorySecrets(repository),
   );
 }
 
@@ -75,21 +75,21 @@ export function manifestsScript(repository: Repository, volumesRoot: string, ids
 printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
 for id in *; do printf '%s %s\\n' "$id" "$(tr -d '\\n' <"$id")"; done
 rm -r "$PWD"`;
-  return script(
-    `${begin(volumesRoot)}
-cache=$volume/${MANIFEST_CACHE}
+  return buildNodeScript(
+    `${scriptPreamble(volumesRoot)}
+cache=$volume/${MANIFEST_CACHE_FOLDER}
 mkdir "$cache" 2>/dev/null || true
-${resticContainer(repository, "sh")} -ec ${quoted(dump)} >"$secrets/manifests"
+${resticDockerCommand(repository, "sh")} -ec ${quoted(dump)} >"$secrets/manifests"
 while read -r id manifest; do
   [ -n "$manifest" ] || { echo "none $id"; continue; }
   printf 'point %s\\n%s\\n' "$id" "$manifest"
   { printf '%s\\n' "$manifest" >"$cache/$id.$$" && mv "$cache/$id.$$" "$cache/$id.json" || rm -f "$cache/$id.$$"; } 2>/dev/null || true
 done <"$secrets/manifests"`,
-    secretsOf(repository),
+    repositorySecrets(repository),
   );
 }
 
-export interface Listing extends Catalog {
+export interface BackupListing extends BackupCatalog {
   /**
    * The node's time when it read the streams' marks. The operator's clock is not used, because its skew may exceed the
    * backup lag.
@@ -118,7 +118,7 @@ const snapshotsSchema = z
  * @param namespace selects this platform's snapshots: the backup job uses it as restic's host name
  * @throws ProblemError if restic printed no snapshot list
  */
-export function parseListing(lines: readonly string[], node: string, namespace: string): Listing {
+export function parseListing(lines: readonly string[], node: string, namespace: string): BackupListing {
   const values = (word: string): string[] =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
   const bases: BaseBackup[] = [];

@@ -6,12 +6,12 @@ import { runScript, SshFailure } from "../../systems/ssh";
 import type { ActionContext } from "./command";
 import { newestPoint } from "./points";
 import {
-  listScript,
+  listBackupsScript,
   manifestsScript,
   NO_REPOSITORY,
   parseListing,
   parseManifests,
-  type Listing,
+  type BackupListing,
 } from "./points-listing";
 import { isUnreachable, recoveryTime, type NodeFacts, type RepositorySource, type UnreachableNode } from "./types";
 
@@ -20,24 +20,24 @@ const CONNECT_GRACE = Duration.ms(1_500);
 /**
  * A stream's mark advances every second. Backups this recent are still being written, so no other node has newer ones.
  */
-const CURRENT = Duration.seconds(10);
+const MAX_CURRENT_LAG = Duration.seconds(10);
 
 export type SourceContext = Pick<ActionContext, "env" | "access" | "signal" | "logError">;
 
-export interface Backups extends Listing {
+export interface LocatedBackups extends BackupListing {
   readonly source: RepositorySource;
   /** The node on which restic runs. */
   readonly node: string;
 }
 
 /** Results of the node inspection that a restore has already done. */
-export interface Inspected {
+export interface NodeInspection {
   readonly nodes: readonly (NodeFacts | UnreachableNode)[];
   /** The restore's target node, which is also the node that reads from S3. */
   readonly destination: string;
 }
 
-interface Failure {
+interface NodeFailure {
   readonly node: string;
   readonly error: unknown;
 }
@@ -48,7 +48,11 @@ interface Failure {
  * @param from `local`, `s3` or a node's name
  * @throws Error if no repository can be read
  */
-export async function findBackups(context: SourceContext, from: string, inspected?: Inspected): Promise<Backups> {
+export async function findBackups(
+  context: SourceContext,
+  from: string,
+  inspected?: NodeInspection,
+): Promise<LocatedBackups> {
   const { env } = context;
   const names = env.nodes.map(({ name }) => name);
   if (!["local", "s3", ...names].includes(from))
@@ -57,50 +61,53 @@ export async function findBackups(context: SourceContext, from: string, inspecte
   const usable = inspected?.nodes.filter((node) => !isUnreachable(node) && node.hasRepository).map(({ name }) => name);
   const candidates =
     from === "local" ? (usable ?? names) : from !== "s3" ? [from] : inspected ? [inspected.destination] : names;
-  const { found, failures } = await listNodes(context, candidates, from === "s3", inspected === undefined);
-  const isSilent = ({ error }: Failure): boolean =>
+  const { found, failures } = await listBackupsOnNodes(context, candidates, from === "s3", inspected === undefined);
+  const isConnectionFailure = ({ error }: NodeFailure): boolean =>
     error instanceof SshFailure && ["unreachable", "interrupted"].includes(error.reason);
   // A repository on the data node may be obsolete and use an old key, so its error can be ignored. The backup node's
   // error cannot.
   const fatal = failures.find(
     (failure) =>
       (found.length === 0 && from !== "local") ||
-      (!isSilent(failure) && (found.length === 0 || (from === "local" && failure.node !== env.dataPlane.node))),
+      (!isConnectionFailure(failure) &&
+        (found.length === 0 || (from === "local" && failure.node !== env.dataPlane.node))),
   );
   if (fatal) throw fatal.error;
   const unread = [
     ...unreachable.map(({ name, silent }) => `${name} does not answer: ${silent}`),
     ...failures.map(
-      (failure) => `${isSilent(failure) ? `${failure.node} does not answer: ` : ""}${errorMessage(failure.error)}`,
+      (failure) =>
+        `${isConnectionFailure(failure) ? `${failure.node} does not answer: ` : ""}${errorMessage(failure.error)}`,
     ),
   ];
-  const [newest] = found.sort((a, b) => newestTime(b) - newestTime(a));
+  const [newest] = found.sort((a, b) => newestRecoveryTime(b) - newestRecoveryTime(a));
   if (!newest)
     throw new Error(
       `${from === "local" ? "no node that answers has a" : `${from} has no`} backup repository${unread.length > 0 ? ` (${unread.join("; ")})` : ""}; ` +
         `${env.dataPlane.backup.s3 ? "restore from the off-site copy: --from s3" : "bring the node with the backups back; there is no off-site copy (dataPlane.backup.s3)"}`,
     );
-  if (from === "local" && !isCurrent(newest))
+  if (from === "local" && !hasCurrentBackups(newest))
     for (const why of unread) context.logError(`Warning: only the backups on ${newest.node} were read (${why})`);
   return newest;
 }
 
-function newestTime(listing: Listing): number {
+function newestRecoveryTime(listing: BackupListing): number {
   const point = newestPoint(listing);
   return point ? +recoveryTime(point) : 0;
 }
 
-const isCurrent = (listing: Listing): boolean => +listing.at - newestTime(listing) < CURRENT.milliseconds;
+const hasCurrentBackups = (listing: BackupListing): boolean =>
+  +listing.at - newestRecoveryTime(listing) < MAX_CURRENT_LAG.milliseconds;
 
 /** Lists the backups on all nodes in parallel, and disconnects from nodes whose response is no longer needed. */
-async function listNodes(
+async function listBackupsOnNodes(
   context: SourceContext,
   nodes: readonly string[],
   s3: boolean,
-  impatient: boolean,
-): Promise<{ readonly found: Backups[]; readonly failures: Failure[] }> {
-  const found: Backups[] = [];
-  const failures: Failure[] = [];
+  dropSlowNodes: boolean,
+): Promise<{ readonly found: LocatedBackups[]; readonly failures: NodeFailure[] }> {
+  const found: LocatedBackups[] = [];
+  const failures: NodeFailure[] = [];
   const unneeded = new AbortController();
   const attempts = nodes.map((node) => ({ node, connected: false, late: false, hangUp: new AbortController() }));
   const dropLate = (): void => {
@@ -110,18 +117,18 @@ async function listNodes(
     attempts.map(async (attempt) => {
       const { node, hangUp } = attempt;
       const source: RepositorySource = s3 ? { kind: "s3" } : { kind: "local", node };
-      const text = listScript(await context.access.repository(source), volumesRootOf(context, node));
+      const text = listBackupsScript(await context.access.repository(source), volumesRootOf(context, node));
       const timer = setTimeout(() => {
-        attempt.late = impatient;
+        attempt.late = dropSlowNodes;
         dropLate();
       }, CONNECT_GRACE.milliseconds);
       try {
         const signal = AbortSignal.any([context.signal, unneeded.signal, hangUp.signal]);
-        const lines = await runOn({ ...context, signal }, node, text, () => void (attempt.connected = true));
+        const lines = await runListingScript({ ...context, signal }, node, text, () => void (attempt.connected = true));
         if (lines.includes(NO_REPOSITORY)) return;
         const listing = parseListing(lines, node, context.env.nomad.namespace);
         found.push({ ...listing, source, node });
-        if (s3 || isCurrent(listing)) unneeded.abort();
+        if (s3 || hasCurrentBackups(listing)) unneeded.abort();
         dropLate();
       } catch (error) {
         if (context.signal.aborted) throw error;
@@ -140,7 +147,7 @@ async function listNodes(
  */
 export async function readManifests(
   context: SourceContext,
-  { source, node, bases, cached }: Backups,
+  { source, node, bases, cached }: LocatedBackups,
   points: readonly { readonly id: string }[],
 ): Promise<ReadonlyMap<string, BackupManifest | null>> {
   const originalOf = (copy: string): string => bases.find(({ id }) => id === copy)?.original ?? copy;
@@ -148,13 +155,13 @@ export async function readManifests(
   const missing = [...known.keys()].filter((id) => !known.get(id));
   if (missing.length === 0) return known;
   const text = manifestsScript(await context.access.repository(source), volumesRootOf(context, node), missing);
-  return new Map([...known, ...parseManifests(await runOn(context, node, text))]);
+  return new Map([...known, ...parseManifests(await runListingScript(context, node, text))]);
 }
 
 const volumesRootOf = ({ env }: SourceContext, node: string): string =>
   env.nodes.find(({ name }) => name === node)!.volumesRoot;
 
-async function runOn(
+async function runListingScript(
   { access, signal }: SourceContext,
   node: string,
   text: string,

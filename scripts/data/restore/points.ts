@@ -1,6 +1,13 @@
 /** Pure functions that select the requested recovery point. */
 import { ProblemError } from "../../../contracts/problem";
-import { formatRange, listSpans, recoverableRanges, type BaseBackup, type Catalog, type Span } from "./ranges";
+import {
+  formatRange,
+  listSpans,
+  recoverableRanges,
+  type BaseBackup,
+  type BackupCatalog,
+  type ReplaySpan,
+} from "./ranges";
 import { recoveryTime, shortId, type RestorePoint } from "./types";
 
 export interface PointSelector {
@@ -12,15 +19,18 @@ export interface PointSelector {
   readonly snapshot?: string;
 }
 
-const alone = ({ id, time }: BaseBackup): RestorePoint => ({ id, time });
-const replayed = ({ base, state }: Span, to: Date): RestorePoint => ({ ...alone(base), replay: { ...state, to } });
+const baseOnlyPoint = ({ id, time }: BaseBackup): RestorePoint => ({ id, time });
+const replayPoint = ({ base, state }: ReplaySpan, to: Date): RestorePoint => ({
+  ...baseOnlyPoint(base),
+  replay: { ...state, to },
+});
 
 /**
  * Returns the best span that contains a time. Prefers, in order: the newest stream, the least WAL to replay, a snapshot
  * over the live folder (which a backup run may trim), and the least data to fetch.
  */
-function findSpan(spans: readonly Span[], time: Date): Span | undefined {
-  const isLive = ({ state }: Span): number => Number(state.source.kind === "live");
+function findSpan(spans: readonly ReplaySpan[], time: Date): ReplaySpan | undefined {
+  const isLive = ({ state }: ReplaySpan): number => Number(state.source.kind === "live");
   return spans
     .filter(({ from, until }) => from <= time && time <= until)
     .sort(
@@ -37,15 +47,15 @@ function findSpan(spans: readonly Span[], time: Date): Span | undefined {
  * @param at ignore points after this time.
  * @default no limit
  */
-export function newestPoint(catalog: Catalog, at?: Date): RestorePoint | undefined {
+export function newestPoint(catalog: BackupCatalog, at?: Date): RestorePoint | undefined {
   const spans = listSpans(catalog);
   const limit = at?.getTime() ?? Infinity;
   const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
   // Prefer the link's time: a snapshot's own time is when it was stored, which is later than its data.
   const single = catalog.bases.find(({ time, link }) => +time <= limit && +(link?.from ?? time) > reach);
-  if (single) return alone(single);
+  if (single) return baseOnlyPoint(single);
   const span = findSpan(spans, new Date(reach));
-  return span && replayed(span, new Date(reach));
+  return span && replayPoint(span, new Date(reach));
 }
 
 /**
@@ -55,7 +65,7 @@ export function newestPoint(catalog: Catalog, at?: Date): RestorePoint | undefin
  * @throws ProblemError that says what can be restored instead
  */
 export function choosePoint(
-  catalog: Catalog,
+  catalog: BackupCatalog,
   { at, to, snapshot }: PointSelector,
   list: string,
   namespace: string,
@@ -72,7 +82,7 @@ export function choosePoint(
   const extent = `the backups go from ${oldest.time.toISOString()} (${shortId(oldest)}) to ${newest.time.toISOString()} (${shortId(newest)}); see all: ${list} --all`;
   const spans = listSpans(catalog);
   if (snapshot === undefined) {
-    if (to) return replayTo(to, spans, catalog, list);
+    if (to) return requireReplayPoint(to, spans, catalog, list);
     const point = newestPoint(catalog, at);
     if (point) return point;
     throw new ProblemError(
@@ -81,7 +91,7 @@ export function choosePoint(
       `no backup is as old as ${at?.toISOString()}; ${extent}`,
     );
   }
-  const stored = ({ state: { source } }: Span): string[] => (source.kind === "snapshot" ? [source.id] : []);
+  const stored = ({ state: { source } }: ReplaySpan): string[] => (source.kind === "snapshot" ? [source.id] : []);
   const found = [...new Set([...bases.map(({ id }) => id), ...spans.flatMap(stored)])].filter((id) =>
     id.startsWith(snapshot),
   );
@@ -96,14 +106,20 @@ export function choosePoint(
     );
   }
   const base = bases.find(({ id }) => id === found[0]);
-  if (base && !to) return alone(base);
+  if (base && !to) return baseOnlyPoint(base);
   const own = spans.filter((span) => span.base === base || stored(span).includes(found[0]));
-  return replayTo(to ?? own[0].until, own, catalog, list, snapshot);
+  return requireReplayPoint(to ?? own[0].until, own, catalog, list, snapshot);
 }
 
-function replayTo(to: Date, spans: readonly Span[], catalog: Catalog, list: string, snapshot?: string): RestorePoint {
+function requireReplayPoint(
+  to: Date,
+  spans: readonly ReplaySpan[],
+  catalog: BackupCatalog,
+  list: string,
+  snapshot?: string,
+): RestorePoint {
   const span = findSpan(spans, to);
-  if (span) return replayed(span, to);
+  if (span) return replayPoint(span, to);
   const ranges = recoverableRanges(catalog);
   const time = to.toISOString();
   const before = newestPoint(catalog, to);

@@ -6,18 +6,23 @@ import type { EndState, Locks } from "../../procedure/lock-lifetime";
 import { createBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
-import { adviseAfterFailure, BEFORE_SWAP, beforeTrading } from "./advice";
-import { danglingReferences, serverProblems, type Fingerprint } from "./fingerprint";
-import { VerificationFailed, type FilesProof, type RestoreOperations, type StreamProof } from "./operations";
+import { adviseAfterFailure, STEPS_BEFORE_SWAP, adviseBeforeTrading } from "./advice";
+import { findDanglingReferences, serverProblems, type Fingerprint } from "./fingerprint";
+import {
+  VerificationFailed,
+  type FilesVerification,
+  type RestoreOperations,
+  type StreamVerification,
+} from "./operations";
 import { inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
 
 /** Id of the claim that an in-place restore takes. It is constant, because there is only one data plane to restore. */
-export const RESTORE = "restore";
+export const RESTORE_CLAIM_ID = "restore";
 /**
  * End state once the volumes are consistent. The data plane may be deployed, but not the app, which would start the
  * worker.
  */
-export const CONSISTENT: EndState = { state: "half-done", deployable: ["data-plane"] };
+export const VOLUMES_CONSISTENT_STATE: EndState = { state: "half-done", deployable: ["data-plane"] };
 
 export interface StepRecord {
   readonly step: string;
@@ -26,11 +31,11 @@ export interface StepRecord {
   readonly note: string;
 }
 
-export interface Execution {
+export interface RestoreResult {
   readonly outcome: "done" | "not-proven" | "failed" | "interrupted";
   readonly steps: readonly StepRecord[];
-  readonly files: FilesProof | undefined;
-  readonly stream?: StreamProof;
+  readonly files: FilesVerification | undefined;
+  readonly stream?: StreamVerification;
   readonly fingerprint: Fingerprint | undefined;
   /** Every mismatch that the verification found. */
   readonly problems: readonly string[];
@@ -63,17 +68,17 @@ export async function runRestore(
   plan: RestorePlan,
   operations: RestoreOperations,
   options: RestoreRunOptions,
-): Promise<Execution> {
+): Promise<RestoreResult> {
   const { progress, signal, gvfx } = options;
   const { request, environment } = plan;
-  const found: Findings = { files: undefined, fingerprint: undefined, problems: [] };
+  const found: VerificationResults = { files: undefined, fingerprint: undefined, problems: [] };
   // These records are only for the report. The planner resumes a restore from the marker files on the node.
   const records: StepRecord[] = [];
   let began = 0;
   const record = (step: string, note: string): void =>
     void records.push({ step, seconds: Math.round(performance.now() - began) / 1_000, note });
   const reached = (kind: RestoreStep["kind"]): boolean => records.some(({ step }) => step === kind);
-  let failure: Pick<Execution, "outcome" | "error" | "next"> | undefined;
+  let failure: Pick<RestoreResult, "outcome" | "error" | "next"> | undefined;
   let restarted = false;
   const isHalfDone = (): boolean => !restarted && (plan.begun || reached("stop-jobs") || reached("swap"));
 
@@ -91,7 +96,7 @@ export async function runRestore(
     // Even a successful restore is half done until the app is started again.
     endState(failed) {
       if (!isHalfDone()) return { state: "unchanged" };
-      return !failed || reached("start-jobs") ? CONSISTENT : { state: "half-done" };
+      return !failed || reached("start-jobs") ? VOLUMES_CONSISTENT_STATE : { state: "half-done" };
     },
   };
   const reporter = createBarReporter(progress, (error) =>
@@ -103,14 +108,14 @@ export async function runRestore(
   const deploy = reached("start-jobs")
     ? []
     : [`to start the data plane on ${request.target}: ${gvfx} deploy data-plane --alone`];
-  const next = request.mode === "in-place" ? [...deploy, ...beforeTrading(environment, gvfx)] : [];
+  const next = request.mode === "in-place" ? [...deploy, ...adviseBeforeTrading(environment, gvfx)] : [];
   return { outcome: "done", steps: records, ...found, error: undefined, next, halfDone: isHalfDone(), ...failure };
 
   async function recover(step: RestoreStep["kind"], error: Error): Promise<void> {
     // The report also lists the step that an interrupt kept from starting.
     if (!reached(step)) {
       records.push({ step, seconds: 0, note: `failed: ${error.message}` });
-      progress.step(TITLES[step]).failed("aborted");
+      progress.step(STEP_TITLES[step]).failed("aborted");
     }
     await operations.cleanUp();
     const notProven = error instanceof VerificationFailed;
@@ -120,7 +125,7 @@ export async function runRestore(
     if (request.mode === "rehearse" && step !== "remove" && !notProven)
       await operations.remove().catch(() => undefined);
     // If neither this run nor an earlier one renamed a volume, restart the stopped jobs on the old data.
-    if (BEFORE_SWAP.includes(step) && !plan.begun) restarted = await restartJobs(plan, operations, progress);
+    if (STEPS_BEFORE_SWAP.includes(step) && !plan.begun) restarted = await restartJobs(plan, operations, progress);
     failure = {
       outcome: notProven ? "not-proven" : error instanceof Interrupted || signal?.aborted ? "interrupted" : "failed",
       error: error.message,
@@ -137,24 +142,24 @@ export async function runRestore(
 function defineSteps(
   { steps }: RestorePlan,
   operations: RestoreOperations,
-  found: Findings,
+  found: VerificationResults,
   options: RestoreRunOptions,
 ): Steps<string> {
   const stop = steps.find((step) => step.kind === "stop-jobs");
   const downtime = stop && options.downtime && { reason: "restore", atMost: options.downtime(stop.jobs) };
   return steps.map((step, index) => ({
     id: step.kind,
-    title: TITLES[step.kind],
+    title: STEP_TITLES[step.kind],
     total: step.kind === "fetch" ? options.bytes : undefined,
-    uninterruptible: COMMITTED.includes(step.kind),
+    uninterruptible: UNINTERRUPTIBLE_STEPS.includes(step.kind),
     downtime: stop && index >= steps.indexOf(stop) ? downtime : undefined,
     run: ({ advance }) => performStep(step, operations, found, options, advance),
   }));
 }
 
-interface Findings {
-  files: FilesProof | undefined;
-  stream?: StreamProof;
+interface VerificationResults {
+  files: FilesVerification | undefined;
+  stream?: StreamVerification;
   fingerprint: Fingerprint | undefined;
   problems: string[];
 }
@@ -162,7 +167,7 @@ interface Findings {
 async function performStep(
   step: RestoreStep,
   operations: RestoreOperations,
-  found: Findings,
+  found: VerificationResults,
   { convexDatabase }: RestoreRunOptions,
   onBytes: (count: number) => void,
 ): Promise<string> {
@@ -194,7 +199,7 @@ async function performStep(
       return `${lastCommit ? `last commit ${lastCommit.time}` : "no commit"}, ${mirrored} objects since the base backup`;
     }
     case "prove-database": {
-      found.fingerprint = await operations.proveDatabase(found.stream);
+      found.fingerprint = await operations.verifyDatabase(found.stream);
       const { version, tables, convex } = found.fingerprint;
       return proven(
         serverProblems(found.fingerprint, found.files!.manifest, convexDatabase),
@@ -206,12 +211,12 @@ async function performStep(
     case "prove-references": {
       const { references } = found.fingerprint!;
       return proven(
-        danglingReferences(references, objects!.inventory),
+        findDanglingReferences(references, objects!.inventory),
         `${references.length} rows name an object, and each is there`,
       );
     }
     case "mark-proven":
-      await operations.markProven();
+      await operations.markVerified();
       return "";
     case "stop-backups":
       return (await operations.stopBackups()).join(", ") || "none running";
@@ -236,7 +241,7 @@ async function performStep(
   }
 }
 
-const TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
+const STEP_TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
   pull: "pull images",
   fetch: "restore the files to a staging folder",
   "check-files": "check every file by its hash",
@@ -254,7 +259,7 @@ const TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
 };
 
 /** Steps that cannot be interrupted: once the swap has begun, only finishing is safe. */
-const COMMITTED: readonly RestoreStep["kind"][] = ["swap", "start-jobs"];
+const UNINTERRUPTIBLE_STEPS: readonly RestoreStep["kind"][] = ["swap", "start-jobs"];
 
 /** Restarts the jobs that the plan stops. Returns false if it stops none, or if the restart fails. */
 async function restartJobs(

@@ -17,7 +17,7 @@ export interface BaseBackup extends RestorePoint {
  */
 export type StreamState = Omit<Replay, "to">;
 
-export interface Catalog {
+export interface BackupCatalog {
   /** Base backups, newest first. */
   readonly bases: readonly BaseBackup[];
   readonly streams: readonly StreamState[];
@@ -31,7 +31,7 @@ export interface RecoverableRange {
 }
 
 /** The time range recoverable from one base backup plus one snapshot or live folder of its stream. */
-export interface Span extends RecoverableRange {
+export interface ReplaySpan extends RecoverableRange {
   readonly base: BaseBackup;
   readonly state: StreamState;
 }
@@ -40,7 +40,7 @@ export interface Span extends RecoverableRange {
  * Pairs each stream snapshot or live folder with its own base backup, and with the stream's later base backups. One
  * whose own base backup is missing yields no span.
  */
-export function listSpans({ bases, streams }: Catalog): Span[] {
+export function listSpans({ bases, streams }: BackupCatalog): ReplaySpan[] {
   const linked = bases.flatMap((base) => (base.link ? [{ base, ...base.link }] : []));
   return streams.flatMap((state) => {
     const { stream, until } = state;
@@ -74,7 +74,7 @@ function newestSnapshot(streams: readonly StreamState[], of: string): string | u
  * Merges overlapping spans into ranges, newest first. Different streams are never merged, because a restore between
  * them starts a new history.
  */
-export function recoverableRanges(catalog: Catalog): RecoverableRange[] {
+export function recoverableRanges(catalog: BackupCatalog): RecoverableRange[] {
   const ranges: RecoverableRange[] = [];
   for (const { stream, from, until } of listSpans(catalog).sort((a, b) => +a.from - +b.from)) {
     const at = ranges.findIndex((range) => range.stream === stream && from <= range.until);

@@ -17,12 +17,12 @@ const POINT_FILE = "point.json";
  */
 const SHORT_ID_DIGITS = 8;
 
-const snapshotId = z.string().regex(/^[0-9a-f]{64}$/);
-const date = z.iso.datetime().transform((text) => new Date(text));
+const snapshotIdSchema = z.string().regex(/^[0-9a-f]{64}$/);
+const isoDateSchema = z.iso.datetime().transform((text) => new Date(text));
 
 const pointSchema = z.object({
-  id: snapshotId,
-  time: date,
+  id: snapshotIdSchema,
+  time: isoDateSchema,
   replay: z
     .object({
       stream: z.string(),
@@ -31,8 +31,8 @@ const pointSchema = z.object({
         z.object({ kind: z.literal("snapshot"), id: z.string() }),
         z.object({ kind: z.literal("live"), node: z.string() }),
       ]),
-      until: date,
-      to: date,
+      until: isoDateSchema,
+      to: isoDateSchema,
     })
     .optional(),
   from: z.discriminatedUnion("kind", [
@@ -42,7 +42,7 @@ const pointSchema = z.object({
 });
 
 /** Returns shell code that records which backup a restore's folder holds. */
-export function recordPoint(folder: string, { point, from }: Pick<RestoreRecord, "point" | "from">): string {
+export function writeRecordCommand(folder: string, { point, from }: Pick<RestoreRecord, "point" | "from">): string {
   const content: z.output<typeof pointSchema> = { id: point.id, time: point.time, replay: point.replay, from };
   return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RECORD_FOLDER}/${POINT_FILE}`)}`;
 }
@@ -72,7 +72,10 @@ export function parseRecord(name: string, printed: string | undefined): RestoreR
 }
 
 /** Returns the records of the verified restores on a node. */
-export function recordsOn(nodes: readonly (NodeFacts | UnreachableNode)[], name: string): readonly RestoreRecord[] {
+export function verifiedRecordsOnNode(
+  nodes: readonly (NodeFacts | UnreachableNode)[],
+  name: string,
+): readonly RestoreRecord[] {
   const node = nodes.find((candidate) => candidate.name === name);
   return node && !isUnreachable(node) ? node.restored.flatMap(({ record }) => (record ? [record] : [])) : [];
 }

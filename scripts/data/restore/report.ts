@@ -3,12 +3,12 @@ import type { BackupManifest } from "../../../contracts/backup";
 import type { Environment } from "../../../environments/schema";
 import type { TableFingerprint } from "./fingerprint";
 import { summarizeBuckets } from "./object-overlay";
-import type { Execution, StepRecord } from "./procedure";
+import type { RestoreResult, StepRecord } from "./procedure";
 import type { Replay, RestoreMode, RestorePlan } from "./types";
 import type { Commit } from "./wal-replay";
 
 /** Allowance for scheduling and image pulls between a backup's due time and its start. */
-const LATE_SECONDS = 60;
+const START_DELAY_ALLOWANCE_SECONDS = 60;
 
 export interface RestoreReport {
   readonly version: 1;
@@ -66,7 +66,7 @@ export interface RestoreReport {
 export function restoreReport(
   env: Pick<Environment, "name" | "dataPlane">,
   plan: RestorePlan,
-  execution: Execution,
+  execution: RestoreResult,
   startedAt: Date,
   finishedAt: Date,
 ): RestoreReport {
@@ -94,7 +94,7 @@ export function restoreReport(
       lastCommit: execution.stream?.lastCommit,
     },
     recoveryPointAgeSeconds: age === undefined ? undefined : Math.max(0, Math.round(age)),
-    recoveryPointLimitSeconds: manifest && allowedAge(env, manifest, replay),
+    recoveryPointLimitSeconds: manifest && maxRecoveryPointAge(env, manifest, replay),
     recoverySeconds: Math.round(steps.reduce((total, { seconds }) => total + seconds, 0) * 10) / 10,
     steps: execution.steps,
     postgres: manifest &&
@@ -126,18 +126,20 @@ export function restoreReport(
  * Returns the maximum acceptable age of the recovery point in seconds, or undefined if the operator chose an earlier
  * time.
  */
-function allowedAge(
+function maxRecoveryPointAge(
   { dataPlane: { backup } }: Pick<Environment, "dataPlane">,
   { startedAt, finishedAt }: BackupManifest,
   replay: Replay | undefined,
 ): number | undefined {
   if (replay && replay.to < replay.until) return undefined;
-  if (replay?.source.kind === "live") return backup.maxLag.seconds + LATE_SECONDS;
-  return Math.round(backup.interval.seconds + (Date.parse(finishedAt) - Date.parse(startedAt)) / 1_000 + LATE_SECONDS);
+  if (replay?.source.kind === "live") return backup.maxLag.seconds + START_DELAY_ALLOWANCE_SECONDS;
+  return Math.round(
+    backup.interval.seconds + (Date.parse(finishedAt) - Date.parse(startedAt)) / 1_000 + START_DELAY_ALLOWANCE_SECONDS,
+  );
 }
 
 /** Returns whether a rehearsal found the newest recovery point to be older than the backup schedule allows. */
-export function isLate({
+export function isRecoveryPointTooOld({
   mode,
   recoveryPointAgeSeconds: age,
   recoveryPointLimitSeconds: limit,

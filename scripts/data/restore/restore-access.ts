@@ -9,16 +9,16 @@ import type { SshTarget } from "../../systems/ssh";
 import { withoutCredentials } from "../../systems/credentials";
 import type { Variables } from "../../command/io";
 import { readImageLock } from "../../../environments/files";
-import { lockFileOf } from "../../systems/image-lock";
-import { gvfxFor } from "../../command/invocation";
+import { imageLockPath } from "../../systems/image-lock";
+import { gvfxInvocation } from "../../command/invocation";
 import type { TradingState } from "../../trading/state";
 import { haltRestoredApp } from "./halt";
-import { NomadDataJobs, type DataJobs } from "./jobs";
+import { NomadDataJobs, type DataJobControl } from "./jobs";
 import type { Repository } from "./repository";
 import type { RepositorySource } from "./types";
 
 /** Images that a restore runs. */
-const ROLES = ["restic", "postgres", "minio", "minioClient"] as const satisfies readonly ImageRole[];
+const RESTORE_IMAGE_ROLES = ["restic", "postgres", "minio", "minioClient"] as const satisfies readonly ImageRole[];
 
 export interface RestoreAccess {
   readonly images: ImageLock;
@@ -32,7 +32,7 @@ export interface RestoreAccess {
   repository(from: RepositorySource): Promise<Repository>;
   objectstore(): Promise<{ readonly rootUser: string; readonly rootPassword: string }>;
   /** Returns a client that stops and starts the Nomad jobs. @throws Error if there is no Nomad token */
-  jobs(): DataJobs;
+  jobs(): DataJobControl;
   /** Halts trading through both the kill switch and the gateways, without using the app's API. */
   haltTrading(now: Date): Promise<TradingState>;
   /** Environment variables for the ssh process, with all credentials removed. */
@@ -41,11 +41,11 @@ export interface RestoreAccess {
 
 export function restoreAccess(connection: Connection): RestoreAccess {
   const { env } = connection;
-  const images = lockOf(env);
+  const images = loadPinnedImages(env);
   const secret = (field: string): Promise<string> => readSecretValue(connection, field);
   return {
     images,
-    references: ROLES.map((role) => imageReference(env.images[role], images[role])),
+    references: RESTORE_IMAGE_ROLES.map((role) => imageReference(env.images[role], images[role])),
     machine: (node) => connection.machine(node),
     async repository(from) {
       const image = imageReference(env.images.restic, images.restic);
@@ -77,7 +77,7 @@ export function restoreAccess(connection: Connection): RestoreAccess {
       rootUser: await secret("MINIO_ROOT_USER"),
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
-    jobs: () => new NomadDataJobs(connection.nomad("operator"), gvfxFor(env.name)),
+    jobs: () => new NomadDataJobs(connection.nomad("operator"), gvfxInvocation(env.name)),
     haltTrading: (now) => haltRestoredApp(connection, now),
     sshVariables: Object.fromEntries(
       Object.entries(withoutCredentials(connection.variables)).filter(
@@ -88,14 +88,14 @@ export function restoreAccess(connection: Connection): RestoreAccess {
 }
 
 /** Reads the environment's image lock file. @throws Error that names every required image without a digest */
-function lockOf({ images, name }: Environment): ImageLock {
-  const file = lockFileOf({ images });
+function loadPinnedImages({ images, name }: Environment): ImageLock {
+  const file = imageLockPath({ images });
   if (images.lockFile !== undefined && !existsSync(file))
     throw new Error(
       `${file} is not there: the images of "${name}" are not known, and a restore runs Postgres, MinIO and restic of them; for a lab: npm run lab`,
     );
   const lock = readImageLock(file);
-  const unpinned = ROLES.filter((role) => lock[role].digest === null);
+  const unpinned = RESTORE_IMAGE_ROLES.filter((role) => lock[role].digest === null);
   if (unpinned.length > 0)
     throw new Error(
       `${file} has no digest of ${unpinned.join(", ")}, so the images that must read the backups are unknown; ` +

@@ -6,19 +6,19 @@ import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
 import { EXIT } from "../../command/exit-codes";
 import { claimOrConfirm } from "../../procedure/open-claims";
-import { createRun } from "./owner-mutex";
+import { createRestoreRun } from "./owner-mutex";
 import type { ActionContext } from "./command";
-import { RESTORE, runRestore } from "./procedure";
-import { downtimeOf, type DataJobs } from "./jobs";
+import { RESTORE_CLAIM_ID, runRestore } from "./procedure";
+import { maxRestoreDowntime, type DataJobControl } from "./jobs";
 import { inspectJobs, inspectNodes } from "./inspection";
-import { parseMoment, parseRecoveryTime, type Destination } from "./moment";
+import { parseTimeOrAge, parseRecoveryTime, type Destination } from "./time-options";
 import { planRestore } from "./plan";
 import { choosePoint, type PointSelector } from "./points";
 import { findBackups, readManifests } from "./points-source";
-import { chooseRecord, recordsOn } from "./record";
-import { isLate, restoreReport, type RestoreReport } from "./report";
+import { chooseRecord, verifiedRecordsOnNode } from "./record";
+import { isRecoveryPointTooOld, restoreReport, type RestoreReport } from "./report";
 import { sshOperations } from "./ssh-operations";
-import { stampOf } from "./swap";
+import { formatFileTimestamp } from "./swap";
 import { formatPlan, formatProblems, formatReport } from "./text";
 import {
   inPlaceCommand,
@@ -52,7 +52,7 @@ export interface RestoreOptions extends Destination {
 export async function restoreAction(context: ActionContext, options: RestoreOptions): Promise<number> {
   const { env, access, json, write, logError, gvfx, now } = context;
   const startedAt = now();
-  const prepared = await prepare(context, options, startedAt);
+  const prepared = await inspectAndPlan(context, options, startedAt);
   if ("problems" in prepared) {
     if (json) write(JSON.stringify({ environment: env.name, problems: prepared.problems }, null, 2));
     else logError(formatProblems(prepared.problems));
@@ -72,12 +72,12 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     );
     return 1;
   }
-  const jobs: DataJobs | undefined = plan.request.mode === "in-place" ? access.jobs() : undefined;
+  const jobs: DataJobControl | undefined = plan.request.mode === "in-place" ? access.jobs() : undefined;
   // An already verified restore needs neither the backup key nor the repository, which may be lost.
   const sources = plan.steps.some(({ kind }) => kind === "fetch")
     ? { repository: await access.repository(plan.request.from), objectstore: await access.objectstore() }
     : undefined;
-  const { run, mutex } = createRun(context, plan.request.target, options.takeOver);
+  const { run, mutex } = createRestoreRun(context, plan.request.target, options.takeOver);
   const operations = sshOperations({
     env,
     images: access.images,
@@ -93,8 +93,8 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
   const execution = await runRestore(plan, operations, {
     mutex,
     async claim() {
-      const claim = jobs && (await claimOrConfirm(context, "restore", RESTORE));
-      context.changing();
+      const claim = jobs && (await claimOrConfirm(context, "restore", RESTORE_CLAIM_ID));
+      context.markChanged();
       return claim;
     },
     progress: context.progress,
@@ -102,35 +102,35 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     convexDatabase: convexDatabase(env.dataPlane.convexInstance),
     bytes,
     gvfx,
-    downtime: (stopped) => downtimeOf(env, stopped),
+    downtime: (stopped) => maxRestoreDowntime(env, stopped),
   });
   const report = restoreReport(env, plan, execution, startedAt, now());
   const files = writeReport(context.reports, report, startedAt);
   write(json ? JSON.stringify(report, null, 2) : formatReport(report, files));
   if (execution.outcome === "interrupted") return EXIT.interrupted;
   if (execution.outcome === "failed") return 2;
-  return execution.outcome === "done" && !isLate(report) ? 0 : 1;
+  return execution.outcome === "done" && !isRecoveryPointTooOld(report) ? 0 : 1;
 }
 
-type Prepared =
+type PreparedRestore =
   | { readonly plan: RestorePlan; readonly bytes: number }
   | { readonly problems: readonly { readonly what: string; readonly fix: string }[] };
 
-async function prepare(context: ActionContext, options: RestoreOptions, now: Date): Promise<Prepared> {
+async function inspectAndPlan(context: ActionContext, options: RestoreOptions, now: Date): Promise<PreparedRestore> {
   const { env, access, signal, progress, gvfx } = context;
   const mode: RestoreMode = options.inPlace ? "in-place" : options.rehearse ? "rehearse" : "beside";
   const selector = parseSelector(options, now, gvfx);
-  const looking = progress.step("inspect the nodes and the backups");
+  const inspecting = progress.step("inspect the nodes and the backups");
   const [nodes, jobs] = await Promise.all([
     inspectNodes(env, access, signal),
     mode === "in-place" ? inspectJobs(access, signal) : undefined,
   ]);
   const destination = options.to ?? env.dataPlane.node;
-  const proven = mode === "in-place" ? recordsOn(nodes, destination) : [];
+  const proven = mode === "in-place" ? verifiedRecordsOnNode(nodes, destination) : [];
   const { point, from, manifest } =
     chooseRecord(proven, selector.snapshot, selector.to) ??
-    (await readRepository(context, nodes, selector, options.from, destination).catch((error: unknown) => {
-      if (signal.aborted || proven.length === 0 || isRefusedTime(error)) throw error;
+    (await choosePointFromRepository(context, nodes, selector, options.from, destination).catch((error: unknown) => {
+      if (signal.aborted || proven.length === 0 || isUnrecoverableTimeError(error)) throw error;
       throw new Error(
         `${error instanceof Error ? error.message : String(error)}; ` +
           `the verified restore on ${destination} needs no repository: ` +
@@ -138,8 +138,8 @@ async function prepare(context: ActionContext, options: RestoreOptions, now: Dat
         { cause: error },
       );
     }));
-  const target = targetOf(env, options, mode, from);
-  looking.done(`backup ${point.id.slice(0, 8)} of ${point.time.toISOString()}`);
+  const target = chooseTargetNode(env, options, mode, from);
+  inspecting.done(`backup ${point.id.slice(0, 8)} of ${point.time.toISOString()}`);
   const objectBytes = Object.values(manifest.objects).reduce((sum, bucket) => sum + bucket.bytes, 0);
   const bytes = manifest.postgres.bytes + objectBytes + (point.replay?.bytes ?? 0);
   const facts: RestoreFacts = {
@@ -161,7 +161,7 @@ async function prepare(context: ActionContext, options: RestoreOptions, now: Dat
   return "problems" in planned ? planned : { plan: planned.plan, bytes };
 }
 
-function targetOf(
+function chooseTargetNode(
   env: Pick<Environment, "dataPlane">,
   { to }: RestoreOptions,
   mode: RestoreMode,
@@ -180,19 +180,20 @@ function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx
       `--snapshot ${snapshot} is not a restore point id: give at least four of its hex digits; see: ${gvfx} data backups`,
     );
   return {
-    at: at === undefined ? undefined : parseMoment(at, now),
+    at: at === undefined ? undefined : parseTimeOrAge(at, now),
     to: toTime === undefined ? undefined : parseRecoveryTime(toTime, now),
     snapshot,
   };
 }
 
-const isRefusedTime = (error: unknown): boolean => error instanceof ProblemError && error.id === "time-not-recoverable";
+const isUnrecoverableTimeError = (error: unknown): boolean =>
+  error instanceof ProblemError && error.id === "time-not-recoverable";
 
 /**
  * Selects a recovery point in the repository, and reads its manifest.
  * @throws Error that lists the available backups, or says why none can be read
  */
-async function readRepository(
+async function choosePointFromRepository(
   context: ActionContext,
   nodes: readonly (NodeFacts | UnreachableNode)[],
   selector: PointSelector,
@@ -213,7 +214,7 @@ async function readRepository(
 /** Writes the report as JSON and as text, and returns both paths. */
 function writeReport(folder: string, report: RestoreReport, startedAt: Date): string[] {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const base = join(folder, `${stampOf(startedAt)}-${report.mode}`);
+  const base = join(folder, `${formatFileTimestamp(startedAt)}-${report.mode}`);
   writeFileSync(`${base}.json`, `${JSON.stringify(report, null, 2)}\n`, { mode: 0o600 });
   writeFileSync(`${base}.txt`, `${formatReport(report, [])}\n`, { mode: 0o600 });
   return [`${base}.json`, `${base}.txt`];

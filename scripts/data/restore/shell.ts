@@ -11,10 +11,10 @@ export type SecretFiles = Readonly<Record<string, string>>;
  * Path prefix of a run's secrets folder; the run's id is appended. It is on tmpfs, so that secrets never reach a disk.
  */
 export const SECRETS_PREFIX = "/dev/shm/gvfx-restore.";
-const SECRETS_FOLDER = `secrets=$(mktemp -d "${SECRETS_PREFIX}$gvfx_run.XXXXXX") || fail "there is no /dev/shm on this node, where secrets are kept temporarily"`;
+const CREATE_SECRETS_FOLDER = `secrets=$(mktemp -d "${SECRETS_PREFIX}$gvfx_run.XXXXXX") || fail "there is no /dev/shm on this node, where secrets are kept temporarily"`;
 
 /** Here-document delimiter that cannot occur in base64 text. */
-const END = "GVFX_END_OF_SECRET";
+const SECRET_DELIMITER = "GVFX_END_OF_SECRET";
 
 /**
  * Wraps shell code in a complete script with error handling, secret files and cleanup.
@@ -26,12 +26,12 @@ const END = "GVFX_END_OF_SECRET";
  * @param secrets written to tmpfs, readable only by root, and removed on any exit
  * @param cleanUp runs on any exit
  */
-export function script(body: string, secrets: SecretFiles = {}, cleanUp = ":"): string {
+export function buildNodeScript(body: string, secrets: SecretFiles = {}, cleanUp = ":"): string {
   const files = Object.entries(secrets);
   return loadShellScript("scripts/data/restore/node-script.sh", {
     CLEAN_UP: cleanUp,
-    CREATE_SECRETS_FOLDER: files.length === 0 ? "" : SECRETS_FOLDER,
-    WRITE_SECRETS: files.map(([name, content]) => secretFile(name, content)).join("\n"),
+    CREATE_SECRETS_FOLDER: files.length === 0 ? "" : CREATE_SECRETS_FOLDER,
+    WRITE_SECRETS: files.map(([name, content]) => writeSecretCommand(name, content)).join("\n"),
     BODY: body,
   });
 }
@@ -40,8 +40,8 @@ export function script(body: string, secrets: SecretFiles = {}, cleanUp = ":"): 
  * Returns shell code that writes a secret to a file. Base64 keeps the secret from ending the here-document, or gaining
  * a newline.
  */
-function secretFile(name: string, content: string): string {
-  return `base64 -d >"$secrets/${name}" <<'${END}'\n${Buffer.from(content).toString("base64")}\n${END}`;
+function writeSecretCommand(name: string, content: string): string {
+  return `base64 -d >"$secrets/${name}" <<'${SECRET_DELIMITER}'\n${Buffer.from(content).toString("base64")}\n${SECRET_DELIMITER}`;
 }
 
 /**
@@ -63,4 +63,4 @@ export function envFile(values: Readonly<Record<string, string>>): string {
 /** Label of every container that a restore starts, with the run's id as the value. */
 export const CONTAINER_LABEL = "gvfx.restore";
 /** The `docker run` option that labels a container with the current run's id. */
-export const RUN_LABEL = `--label ${CONTAINER_LABEL}="$gvfx_run"`;
+export const RUN_LABEL_OPTION = `--label ${CONTAINER_LABEL}="$gvfx_run"`;

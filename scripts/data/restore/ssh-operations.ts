@@ -10,47 +10,54 @@ import { CONVEX_BUCKETS, JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { settleAll } from "../../command/settle";
-import { runScript, type ScriptRun, type SshTarget } from "../../systems/ssh";
-import { streamBetween } from "../../systems/ssh-stream";
-import { proveDatabaseScript, REFUSED } from "./database";
+import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
+import { streamBetweenNodes } from "../../systems/ssh-stream";
+import { verifyDatabaseScript, REFUSED_PREFIX } from "./database";
 import {
-  dumpScript,
-  liveStreamScript,
-  prepareFolder,
+  dumpSnapshotScript,
+  archiveLiveStreamScript,
+  prepareFolderCommands,
   replayRoot,
-  restoreScript,
+  restoreSnapshotScript,
   streamFolder,
   unpackCommand,
   type SnapshotPart,
 } from "./fetch";
 import {
-  hashScript,
+  hashFilesScript,
   inventoryProblems,
   manifestAlgorithm,
   objectProblems,
   parseHashes,
   parseInventory,
   postgresProblems,
-  readScript,
-  runFolder,
-  type FoundFiles,
+  readFileScript,
+  extractedBackupFolder,
+  type HashedFolder,
 } from "./files";
 import { parseFingerprint } from "./fingerprint";
-import { startInTiers, stopInTiers, stopTime, type DataJobs } from "./jobs";
+import { startInTiers, stopInTiers, jobStopTimeout, type DataJobControl } from "./jobs";
 import { chooseVersions, listVersionsScript, overlayInventory, overlayScript } from "./object-overlay";
 import { loadObjectsScript } from "./objects";
-import { VerificationFailed, type FilesProof, type RestoreOperations } from "./operations";
+import { VerificationFailed, type FilesVerification, type RestoreOperations } from "./operations";
 import type { Repository } from "./repository";
-import { cleanUpScript, ofOwner, ofRun, type RestoreRun } from "./owner";
-import { script } from "./shell";
-import { arrangePostgresScript, idleScript, markProvenScript, removeScript, stampOf, swapScript } from "./swap";
+import { cleanUpScript, withLockCheck, withRunId, type RestoreRun } from "./owner";
+import { buildNodeScript } from "./shell";
+import {
+  arrangePostgresScript,
+  listVolumeUsersScript,
+  markVerifiedScript,
+  removeRestoreFolderScript,
+  formatFileTimestamp,
+  swapScript,
+} from "./swap";
 import { RESTORED_VOLUMES, type RestorePlan } from "./types";
-import { parseMark, parseReplayEnd, scanWalScript } from "./wal-replay";
+import { parseStreamMark, parseReplayEnd, scanWalScript } from "./wal-replay";
 
 /** A fetch is retried if a prune removed a pack, or the WAL receiver renamed its open segment, during the transfer. */
-const FETCH_TRIES = 2;
+const MAX_FETCH_ATTEMPTS = 2;
 
-type OnBytes = (count: number) => void;
+type ByteProgressCallback = (count: number) => void;
 
 /** The repository and credentials needed to restore files and objects. */
 export interface RestoreSources {
@@ -69,9 +76,9 @@ export interface SshDependencies {
   /** Undefined if the plan fetches nothing, because an already verified restore needs no repository. */
   readonly sources: RestoreSources | undefined;
   /** Nomad job client. Only an in-place restore needs it. */
-  readonly jobs: DataJobs | undefined;
+  readonly jobs: DataJobControl | undefined;
   /** Environment variables for the ssh process. */
-  readonly variables: ScriptRun["variables"];
+  readonly variables: RunScriptOptions["variables"];
   readonly signal: AbortSignal;
   /** Returns the current time. @default the system clock */
   readonly now?: () => Date;
@@ -92,40 +99,41 @@ export function sshOperations({
   const { folder, request } = plan;
   const target = machine(request.target);
   const volumesRoot = folder.slice(0, folder.lastIndexOf("/"));
-  const run = runFolder(folder);
+  const run = extractedBackupFolder(folder);
   const readBack = `${folder}/read-back`;
   const [postgresVolume, objectVolume] = RESTORED_VOLUMES.map((volume) => `${folder}/volumes/${volume}`);
   const image = (role: "postgres" | "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
-  const on = (text: string, options: ScriptRun = {}): Promise<string[]> =>
-    runScript(target, ofOwner(owned, text), { variables, signal, ...options });
+  const on = (text: string, options: RunScriptOptions = {}): Promise<string[]> =>
+    runScript(target, withLockCheck(owned, text), { variables, signal, ...options });
   /** Runs a script on the target without the abort signal, for steps that must finish once started. */
-  const toTheEnd = (text: string): Promise<string[]> => runScript(target, ofOwner(owned, text), { variables });
+  const runUninterruptible = (text: string): Promise<string[]> =>
+    runScript(target, withLockCheck(owned, text), { variables });
   /**
    * Checks that this run still holds the node's lock, which Nomad does not enforce.
    * @throws SshFailure after a takeover
    */
-  const stillOwner = (): Promise<unknown> => toTheEnd(script(":"));
+  const requireLock = (): Promise<unknown> => runUninterruptible(buildNodeScript(":"));
 
-  const readFile = async (path: string): Promise<string> => (await on(readScript(path))).join("\n");
-  const hashFiles = async (...args: Parameters<typeof hashScript>): Promise<FoundFiles> =>
-    parseHashes(await on(hashScript(...args)));
+  const readFile = async (path: string): Promise<string> => (await on(readFileScript(path))).join("\n");
+  const hashFiles = async (...args: Parameters<typeof hashFilesScript>): Promise<HashedFolder> =>
+    parseHashes(await on(hashFilesScript(...args)));
   const { replay } = request.point;
 
   /** Runs a script on another node, and extracts the tar archive that it prints on the target. */
-  function transfer(node: string, text: string, into: string, onBytes: OnBytes): Promise<unknown> {
-    return streamBetween(
-      { from: machine(node), script: ofRun(owned, text), to: target, command: unpackCommand(into) },
+  function transfer(node: string, text: string, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
+    return streamBetweenNodes(
+      { from: machine(node), script: withRunId(owned, text), to: target, command: unpackCommand(into) },
       { variables, signal, onBytes },
     );
   }
 
-  function fetchSnapshot(part: SnapshotPart, into: string, onBytes: OnBytes): Promise<unknown> {
-    const { repository } = fetching(sources);
+  function fetchSnapshot(part: SnapshotPart, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
+    const { repository } = requireSources(sources);
     const { from } = request;
     if (from.kind === "local" && from.node !== request.target)
-      return transfer(from.node, dumpScript(repository, part), into, onBytes);
+      return transfer(from.node, dumpSnapshotScript(repository, part), into, onBytes);
     let reported = 0;
-    return on(restoreScript(repository, part, into), {
+    return on(restoreSnapshotScript(repository, part, into), {
       onLine(line) {
         const bytes = Number(/^bytes (\d+)$/.exec(line)?.[1] ?? reported);
         if (bytes > reported) onBytes(bytes - reported);
@@ -134,14 +142,14 @@ export function sshOperations({
     });
   }
 
-  async function fetchStream(onBytes: OnBytes): Promise<void> {
+  async function fetchStream(onBytes: ByteProgressCallback): Promise<void> {
     if (!replay) return;
     const { source, cluster } = replay;
     if (source.kind === "snapshot") return void (await fetchSnapshot(source, replayRoot(folder), onBytes));
     const root = env.nodes.find(({ name }) => name === source.node)!.volumesRoot;
     await (source.node === request.target
-      ? on(liveStreamScript(root, replay, streamFolder(folder)))
-      : transfer(source.node, liveStreamScript(root, replay), streamFolder(folder), onBytes));
+      ? on(archiveLiveStreamScript(root, replay, streamFolder(folder)))
+      : transfer(source.node, archiveLiveStreamScript(root, replay), streamFolder(folder), onBytes));
     // Only a `--beside` restore keeps the cluster snapshots.
     if (cluster !== undefined && request.mode === "beside")
       await fetchSnapshot(
@@ -157,7 +165,7 @@ export function sshOperations({
   return {
     async pull(references) {
       await on(
-        script(
+        buildNodeScript(
           references
             .map(
               (reference) =>
@@ -170,12 +178,12 @@ export function sshOperations({
     async fetch(_step, onBytes) {
       for (let attempt = 1; ; attempt++) {
         try {
-          await on(script(prepareFolder(folder)));
+          await on(buildNodeScript(prepareFolderCommands(folder)));
           await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
           return;
         } catch (error) {
           if (
-            attempt >= FETCH_TRIES ||
+            attempt >= MAX_FETCH_ATTEMPTS ||
             signal.aborted ||
             !(error instanceof Error) ||
             !/does not exist|not found in index|no such file/i.test(error.message)
@@ -184,22 +192,22 @@ export function sshOperations({
         }
       }
     },
-    async checkFiles(): Promise<FilesProof> {
+    async checkFiles(): Promise<FilesVerification> {
       const [manifest, backupManifest, inventory] = await settleAll([
-        readFile(`${run}${below(BACKUP_PATHS.manifest)}`).then(parseBackupManifest),
-        readFile(`${run}${below(BACKUP_PATHS.postgres)}/backup_manifest`).then((text) => `${text}\n`),
-        on(readScript(`${run}${below(BACKUP_PATHS.inventory)}`)).then(parseInventory),
+        readFile(`${run}${relativeToRunFolder(BACKUP_PATHS.manifest)}`).then(parseBackupManifest),
+        readFile(`${run}${relativeToRunFolder(BACKUP_PATHS.postgres)}/backup_manifest`).then((text) => `${text}\n`),
+        on(readFileScript(`${run}${relativeToRunFolder(BACKUP_PATHS.inventory)}`)).then(parseInventory),
       ]);
       const [postgres, objects, cluster] = await settleAll([
-        hashFiles(`${run}${below(BACKUP_PATHS.postgres)}`, manifestAlgorithm(backupManifest)),
-        hashFiles(`${run}${below(BACKUP_PATHS.objects)}`),
-        hashFiles(`${run}${below(BACKUP_PATHS.cluster)}`),
+        hashFiles(`${run}${relativeToRunFolder(BACKUP_PATHS.postgres)}`, manifestAlgorithm(backupManifest)),
+        hashFiles(`${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`),
+        hashFiles(`${run}${relativeToRunFolder(BACKUP_PATHS.cluster)}`),
       ]);
       const problems = [
         ...postgresProblems(backupManifest, postgres, manifest),
         ...inventoryProblems(inventory, manifest.objects),
         ...objectProblems(inventory.lines, objects, "objects"),
-        ...clusterProblems(manifest, cluster.files),
+        ...clusterSnapshotProblems(manifest, cluster.files),
         ...(manifest.environment === env.name
           ? []
           : [`the backup is of "${manifest.environment}", and not of "${env.name}"`]),
@@ -217,11 +225,11 @@ export function sshOperations({
         on(listVersionsScript(objects)),
         hashFiles(objects),
       ]);
-      const mark = parseMark({ identity, mark: markText }, replay!, postgres);
+      const mark = parseStreamMark({ identity, mark: markText }, replay!, postgres);
       const versions = chooseVersions(descriptions, files, to);
       const [scanned] = await settleAll([
         on(scanWalScript(image("postgres"), { stream, pgdata: `${postgresVolume}/pgdata` }, postgres, mark, to)),
-        on(overlayScript(objects, `${run}${below(BACKUP_PATHS.objects)}`, versions)),
+        on(overlayScript(objects, `${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`, versions)),
       ]);
       return {
         ...parseReplayEnd(scanned, postgres, mark, to),
@@ -229,21 +237,21 @@ export function sshOperations({
         mirrored: versions.length,
       };
     },
-    async proveDatabase(end) {
+    async verifyDatabase(end) {
       const lines = await on(
-        proveDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
+        verifyDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
       );
-      const refused = lines.find((line) => line.startsWith(REFUSED));
-      if (refused !== undefined) throw new VerificationFailed([refused.slice(REFUSED.length).trim()]);
+      const refused = lines.find((line) => line.startsWith(REFUSED_PREFIX));
+      if (refused !== undefined) throw new VerificationFailed([refused.slice(REFUSED_PREFIX.length).trim()]);
       return parseFingerprint(lines);
     },
     async loadObjects({ inventory }) {
-      const { objectstore } = fetching(sources);
+      const { objectstore } = requireSources(sources);
       await on(
         loadObjectsScript({
           serverImage: image("minio"),
           clientImage: image("minioClient"),
-          from: `${run}${below(BACKUP_PATHS.objects)}`,
+          from: `${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`,
           volume: objectVolume,
           readBack,
           buckets: Object.values(CONVEX_BUCKETS),
@@ -252,30 +260,30 @@ export function sshOperations({
       );
       return objectProblems(inventory, await hashFiles(readBack), "in the object store");
     },
-    async markProven() {
-      await on(markProvenScript(folder, run, readBack, request));
+    async markVerified() {
+      await on(markVerifiedScript(folder, run, readBack, request));
     },
     async stopBackups() {
-      await stillOwner();
-      return needed(jobs).stopBackups(stopTime(env, JOBS.backup));
+      await requireLock();
+      return requireJobs(jobs).stopBackups(jobStopTimeout(env, JOBS.backup));
     },
     async stopJobs(ids, lostNode) {
-      await stillOwner();
-      await stopInTiers(needed(jobs), env, ids, lostNode);
+      await requireLock();
+      await stopInTiers(requireJobs(jobs), env, ids, lostNode);
     },
     volumeUsers: async () =>
-      (await toTheEnd(idleScript(volumesRoot)))
+      (await runUninterruptible(listVolumeUsersScript(volumesRoot)))
         .filter((line) => line.startsWith("user "))
         .map((line) => line.slice("user ".length)),
     async swap() {
-      await toTheEnd(swapScript(volumesRoot, folder, stampOf(now())));
+      await runUninterruptible(swapScript(volumesRoot, folder, formatFileTimestamp(now())));
     },
     async startJobs(ids) {
-      await stillOwner();
-      await startInTiers(needed(jobs), env, ids);
+      await requireLock();
+      await startInTiers(requireJobs(jobs), env, ids);
     },
     async remove() {
-      await toTheEnd(removeScript(folder));
+      await runUninterruptible(removeRestoreFolderScript(folder));
     },
     async cleanUp() {
       // Contact the source node only if this run fetched from it. An already verified restore may come from a node that
@@ -291,21 +299,21 @@ export function sshOperations({
   };
 }
 
-function below(path: string): string {
+function relativeToRunFolder(path: string): string {
   return path.slice(RUN_FOLDER.length);
 }
 
-function fetching(sources: RestoreSources | undefined): RestoreSources {
+function requireSources(sources: RestoreSources | undefined): RestoreSources {
   if (!sources) throw new Error("this plan restores nothing from a repository, so none was opened; plan it again");
   return sources;
 }
 
-function needed(jobs: DataJobs | undefined): DataJobs {
+function requireJobs(jobs: DataJobControl | undefined): DataJobControl {
   if (!jobs) throw new Error("Nomad was not asked, so no job can be stopped or started; use a restore in place");
   return jobs;
 }
 
-function clusterProblems(
+function clusterSnapshotProblems(
   { cluster }: BackupManifest,
   found: readonly { readonly path: string; readonly size: number; readonly hash: string }[],
 ): string[] {

@@ -3,21 +3,29 @@ import { loadShellScript } from "../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
 import { replayRoot } from "./fetch";
-import { ASIDE, HALF_DONE, STAMP_FILE, STATE_FILE, UNDO_FILE, UNDONE, USERS_OF_VOLUME } from "./node-facts";
-import { script } from "./shell";
-import { RECORD_FOLDER, recordPoint } from "./record";
-import { RESTORE_PREFIX, RESTORED_VOLUMES, type RestoreRecord } from "./types";
+import {
+  BEFORE_RESTORE_INFIX,
+  PRINT_UNFINISHED_SWAPS,
+  SWAP_TIMESTAMP_FILE,
+  STATE_FILE,
+  UNDO_MARKER_FILE,
+  UNDONE_INFIX,
+  VOLUME_USERS_FUNCTION,
+} from "./node-facts";
+import { buildNodeScript } from "./shell";
+import { RECORD_FOLDER, writeRecordCommand } from "./record";
+import { RESTORE_FOLDER_PREFIX, RESTORED_VOLUMES, type RestoreRecord } from "./types";
 
-const each = RESTORED_VOLUMES.map(quoted).join(" ");
+const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoted).join(" ");
 
 /** Formats a time in UTC for use in file and folder names: 20261126T030000Z. */
-export function stampOf(moment: Date): string {
+export function formatFileTimestamp(moment: Date): string {
   return moment.toISOString().replace(/[-:]/g, "").replace(/\.\d+/, "");
 }
 
 /** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
 export function arrangePostgresScript(folder: string, run: string): string {
-  return script(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
+  return buildNodeScript(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
 mkdir -p "$volume"
 chmod 0755 "$volume"
 [ -e "$volume/pgdata" ] || mv ${quoted(`${run}/postgres`)} "$volume/pgdata"
@@ -28,13 +36,13 @@ chmod 0700 "$volume/pgdata"`);
  * Returns a script that marks a restore's folder as verified, and removes the files that only the verification needed.
  * @param restored identifies the backup. It is saved next to the backup's manifest, as the folder's record
  */
-export function markProvenScript(
+export function markVerifiedScript(
   folder: string,
   run: string,
   readBack: string,
   restored: Pick<RestoreRecord, "point" | "from">,
 ): string {
-  return script(`for volume in ${each}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, so the restore is not verified"; done
+  return buildNodeScript(`for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, so the restore is not verified"; done
 rm -rf ${quoted(readBack)}
 mkdir -p ${quoted(`${folder}/${RECORD_FOLDER}`)}
 for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RECORD_FOLDER}`)}/; done
@@ -43,16 +51,16 @@ for newer in ${quoted(`${replayRoot(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/
   mkdir -p ${quoted(`${folder}/${RECORD_FOLDER}/cluster`)}
   mv -f "$newer" ${quoted(`${folder}/${RECORD_FOLDER}/cluster`)}/
 done
-${recordPoint(folder, restored)}
+${writeRecordCommand(folder, restored)}
 rm -rf ${quoted(`${folder}/raw`)}
 sync
 echo proven >${quoted(`${folder}/${STATE_FILE}`)}`);
 }
 
 /** Returns a script that prints "user VOLUME WHO" for each container or process that uses a volume. */
-export function idleScript(volumesRoot: string): string {
-  return script(`${USERS_OF_VOLUME}
-for volume in ${each}; do
+export function listVolumeUsersScript(volumesRoot: string): string {
+  return buildNodeScript(`${VOLUME_USERS_FUNCTION}
+for volume in ${QUOTED_VOLUME_NAMES}; do
   users_of ${quoted(volumesRoot)}/$volume | while read -r user; do echo "user $volume $user"; done
   [ ! -e ${quoted(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid is left"
 done`);
@@ -63,15 +71,15 @@ done`);
  * name. The timestamp is saved in the restore's folder, so an interrupted swap resumes with the same names.
  */
 export function swapScript(volumesRoot: string, folder: string, stamp: string): string {
-  return script(
+  return buildNodeScript(
     loadShellScript("scripts/data/restore/swap.sh", {
       VOLUMES_ROOT: quoted(volumesRoot),
       RESTORE_FOLDER: quoted(folder),
-      VOLUMES: each,
+      VOLUMES: QUOTED_VOLUME_NAMES,
       STAMP: quoted(stamp),
-      STAMP_FILE,
+      STAMP_FILE: SWAP_TIMESTAMP_FILE,
       STATE_FILE,
-      BEFORE_RESTORE: ASIDE,
+      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
     }),
   );
 }
@@ -84,12 +92,12 @@ export function swapScript(volumesRoot: string, folder: string, stamp: string): 
 function selectUndoCommands(volumesRoot: string): string {
   return loadShellScript("scripts/data/restore/select-undo.sh", {
     VOLUMES_ROOT: quoted(volumesRoot),
-    VOLUMES: each,
-    RESTORE_PREFIX,
-    STAMP_FILE,
-    UNDO_FILE,
-    BEFORE_RESTORE: ASIDE,
-    BEFORE_RESTORE_PATTERN: ASIDE.replaceAll(".", "\\."),
+    VOLUMES: QUOTED_VOLUME_NAMES,
+    RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
+    STAMP_FILE: SWAP_TIMESTAMP_FILE,
+    UNDO_FILE: UNDO_MARKER_FILE,
+    BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
+    BEFORE_RESTORE_PATTERN: BEFORE_RESTORE_INFIX.replaceAll(".", "\\."),
   });
 }
 
@@ -98,7 +106,7 @@ function selectUndoCommands(volumesRoot: string): string {
  * reason why there is none.
  */
 export function undoCheckScript(volumesRoot: string): string {
-  return script(`${selectUndoCommands(volumesRoot)}echo "undo $stamp"`);
+  return buildNodeScript(`${selectUndoCommands(volumesRoot)}echo "undo $stamp"`);
 }
 
 /**
@@ -106,15 +114,15 @@ export function undoCheckScript(volumesRoot: string): string {
  * the restored volumes return to their folder, which stays verified. Otherwise they are kept under a timestamped name.
  */
 export function undoScript(volumesRoot: string, moment: string): string {
-  return script(
+  return buildNodeScript(
     loadShellScript("scripts/data/restore/undo.sh", {
       SELECT_UNDO: selectUndoCommands(volumesRoot),
-      VOLUMES: each,
+      VOLUMES: QUOTED_VOLUME_NAMES,
       UNDO_STAMP: quoted(moment),
-      STAMP_FILE,
-      UNDO_FILE,
-      BEFORE_RESTORE: ASIDE,
-      UNDONE,
+      STAMP_FILE: SWAP_TIMESTAMP_FILE,
+      UNDO_FILE: UNDO_MARKER_FILE,
+      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
+      UNDONE: UNDONE_INFIX,
     }),
   );
 }
@@ -124,8 +132,8 @@ export function undoScript(volumesRoot: string, moment: string): string {
  * kept. It refuses while a swap or an undo is unfinished, because any of those folders may be needed to finish it.
  */
 export function discardScript(volumesRoot: string, what: "all" | "beside" = "all"): string {
-  const aside = `for volume in ${each}; do
-  for old in "$root/$volume${ASIDE}"* "$root/$volume${UNDONE}"*; do
+  const aside = `for volume in ${QUOTED_VOLUME_NAMES}; do
+  for old in "$root/$volume${BEFORE_RESTORE_INFIX}"* "$root/$volume${UNDONE_INFIX}"*; do
     [ -d "$old" ] || continue
     [ -d "$root/$volume" ] || fail "$root/$volume is not there, and $old may be the only data: nothing more was removed"
     rm -rf "$old"
@@ -133,10 +141,10 @@ export function discardScript(volumesRoot: string, what: "all" | "beside" = "all
   done
 done
 `;
-  return script(`root=${quoted(volumesRoot)}
-half=$(${HALF_DONE.replaceAll("\n", "; ")})
+  return buildNodeScript(`root=${quoted(volumesRoot)}
+half=$(${PRINT_UNFINISHED_SWAPS.replaceAll("\n", "; ")})
 [ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
-${what === "all" ? aside : ""}for folder in "$root/${RESTORE_PREFIX}"*; do
+${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
   [ -f "$folder/${STATE_FILE}" ] || continue
   rm -rf "$folder"
   echo "removed $folder"
@@ -144,7 +152,7 @@ done`);
 }
 
 /** Returns a script that removes one restore's folder. It refuses a folder that no restore created. */
-export function removeScript(folder: string): string {
-  return script(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
+export function removeRestoreFolderScript(folder: string): string {
+  return buildNodeScript(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
 rm -rf ${quoted(folder)}`);
 }

@@ -1,6 +1,6 @@
 /** Formats restore plans, restore points and reports for the terminal. */
 import type { BackupManifest } from "../../../contracts/backup";
-import { isLate, type RestoreReport } from "./report";
+import { isRecoveryPointTooOld, type RestoreReport } from "./report";
 import { recoveryTime, shortId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
 
 export interface ListedPoint {
@@ -21,15 +21,15 @@ export function formatPoints(
   const rows = listed.map(({ point, manifest }) => [
     shortId(point),
     point.time.toISOString().replace(/\.\d+Z$/, "Z"),
-    age(now.getTime() - point.time.getTime()),
-    ...contents(manifest),
+    formatBackupAge(now.getTime() - point.time.getTime()),
+    ...formatManifestCells(manifest),
   ]);
   const head = ["snapshot", "stored at", "age", "holds all before", "Postgres", "objects", "cluster"];
   const more = total > listed.length ? [`and ${total - listed.length} older ones: ${list} --all`] : [];
-  return [...table([head, ...rows]), ...more].join("\n");
+  return [...alignColumns([head, ...rows]), ...more].join("\n");
 }
 
-function contents(manifest: BackupManifest | null | undefined): string[] {
+function formatManifestCells(manifest: BackupManifest | null | undefined): string[] {
   if (manifest === undefined) return [];
   if (manifest === null) return ["has no readable manifest: not from this platform's job, or damaged"];
   const buckets = Object.values(manifest.objects);
@@ -37,8 +37,8 @@ function contents(manifest: BackupManifest | null | undefined): string[] {
   const count = buckets.reduce((sum, { objects }) => sum + objects, 0);
   return [
     manifest.postgres.startedAt.replace(/\.\d+Z$/, "Z"),
-    `${manifest.postgres.version}, ${bytes(manifest.postgres.bytes)}`,
-    `${count}, ${bytes(buckets.reduce((sum, bucket) => sum + bucket.bytes, 0))}`,
+    `${manifest.postgres.version}, ${formatByteSize(manifest.postgres.bytes)}`,
+    `${count}, ${formatByteSize(buckets.reduce((sum, bucket) => sum + bucket.bytes, 0))}`,
     taken.join(" ") || "none",
   ];
 }
@@ -53,7 +53,7 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
         : `to ${folder} on ${target}, and remove it again`;
   const replayed = point.replay ? `, replayed to ${point.replay.to.toISOString()}` : "";
   return [
-    `Restore backup ${shortId(point)} of ${point.time.toISOString()}${replayed} (${age(now.getTime() - recoveryTime(point).getTime())} old) from ${from.kind === "s3" ? "S3" : from.node}, ${what}`,
+    `Restore backup ${shortId(point)} of ${point.time.toISOString()}${replayed} (${formatBackupAge(now.getTime() - recoveryTime(point).getTime())} old) from ${from.kind === "s3" ? "S3" : from.node}, ${what}`,
     `  ${steps.map(({ kind }) => kind).join(" > ")}`,
     ...notes.map((note) => `  Note: ${note}`),
   ].join("\n");
@@ -67,7 +67,7 @@ export function formatProblems(problems: readonly RestoreProblem[]): string {
 }
 
 /** Maximum entries printed per list. The JSON report has all of them. */
-const SHOWN = 40;
+const MAX_LISTED_ENTRIES = 40;
 
 export function formatReport(report: RestoreReport, files: readonly string[]): string {
   const {
@@ -91,7 +91,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     `${verdict}: backup ${report.snapshot.slice(0, 8)} of "${report.environment}", from ${report.from} to ${report.target} (${report.mode})`,
     ...(recoveryPoint
       ? [
-          `  recovery point  ${recoveryPoint}, ${seconds(recoveryPointAgeSeconds!)} before the restore began${isLate(report) ? ` — LATE: the interval allows ${seconds(recoveryPointLimitSeconds!)}` : ""}`,
+          `  recovery point  ${recoveryPoint}, ${formatSeconds(recoveryPointAgeSeconds!)} before the restore began${isRecoveryPointTooOld(report) ? ` — LATE: the interval allows ${formatSeconds(recoveryPointLimitSeconds!)}` : ""}`,
         ]
       : []),
     ...(lastCommit ? [`  last commit     ${lastCommit.time}, at ${lastCommit.lsn}`] : []),
@@ -101,7 +101,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     ),
     ...(postgres
       ? [
-          `  Postgres        ${postgres.version}, ${postgres.files} files, ${bytes(postgres.bytes)}, ` +
+          `  Postgres        ${postgres.version}, ${postgres.files} files, ${formatByteSize(postgres.bytes)}, ` +
             `system identifier ${postgres.systemIdentifier}; ` +
             `${tables.length} tables with ${tables.reduce((sum, { rows }) => sum + rows, 0)} rows`,
         ]
@@ -111,13 +111,15 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
           `  Convex          ${convex.length} tables with ${documents} documents (layout of ${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows name an object`,
         ]
       : []),
-    ...list(convex.map(({ name, rows, hash }) => `    ${name.padEnd(28)} ${String(rows).padStart(9)}  ${hash}`)),
+    ...truncateList(
+      convex.map(({ name, rows, hash }) => `    ${name.padEnd(28)} ${String(rows).padStart(9)}  ${hash}`),
+    ),
     ...objects.map(
       ({ bucket, objects: count, bytes: size, digest }) =>
-        `  ${bucket.padEnd(24)} ${String(count).padStart(6)} objects, ${bytes(size)}, ${digest}`,
+        `  ${bucket.padEnd(24)} ${String(count).padStart(6)} objects, ${formatByteSize(size)}, ${digest}`,
     ),
     ...(problems.length > 0
-      ? [`  ${problems.length} problems:`, ...list(problems.map((problem) => `    ${problem}`))]
+      ? [`  ${problems.length} problems:`, ...truncateList(problems.map((problem) => `    ${problem}`))]
       : []),
     ...(error && report.verdict === "broke off" ? [`  ${error}`] : []),
     ...next.map((line) => `  Next: ${line}`),
@@ -125,13 +127,13 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
   ].join("\n");
 }
 
-function list(lines: readonly string[]): string[] {
-  return lines.length <= SHOWN
+function truncateList(lines: readonly string[]): string[] {
+  return lines.length <= MAX_LISTED_ENTRIES
     ? [...lines]
-    : [...lines.slice(0, SHOWN), `    and ${lines.length - SHOWN} more: see the JSON report`];
+    : [...lines.slice(0, MAX_LISTED_ENTRIES), `    and ${lines.length - MAX_LISTED_ENTRIES} more: see the JSON report`];
 }
 
-function table(rows: readonly (readonly string[])[]): string[] {
+function alignColumns(rows: readonly (readonly string[])[]): string[] {
   const widths = rows[0].map((_, column) =>
     Math.max(...rows.map((row) => (column === row.length - 1 ? 0 : (row[column] ?? "").length))),
   );
@@ -143,17 +145,17 @@ function table(rows: readonly (readonly string[])[]): string[] {
   );
 }
 
-export function age(milliseconds: number): string {
+export function formatBackupAge(milliseconds: number): string {
   const minutes = Math.max(0, Math.floor(milliseconds / 60_000));
   const [days, hours] = [Math.floor(minutes / 1_440), Math.floor((minutes % 1_440) / 60)];
   return days > 0 ? `${days}d ${hours}h` : hours > 0 ? `${hours}h ${minutes % 60}m` : `${minutes}m`;
 }
 
-function seconds(count: number): string {
+function formatSeconds(count: number): string {
   return count < 120 ? `${Math.round(count)} s` : `${Math.floor(count / 60)} min ${Math.round(count % 60)} s`;
 }
 
-export function bytes(count: number): string {
+export function formatByteSize(count: number): string {
   return count < 2 ** 20
     ? `${Math.ceil(count / 2 ** 10)} KiB`
     : count < 2 ** 30

@@ -73,7 +73,7 @@ export interface RestoreRecord {
  */
 export interface RestoredFolder {
   readonly path: string;
-  /** The part of the folder's name after RESTORE_PREFIX. */
+  /** The part of the folder's name after RESTORE_FOLDER_PREFIX. */
   readonly shortId: string;
   readonly state: "unfinished" | "proven";
   /**
@@ -244,7 +244,7 @@ export function discardCommand(
 }
 
 /** Name prefix of a restore's folder on a node. The point's restoreName follows it. */
-export const RESTORE_PREFIX = "gvfx-restore-";
+export const RESTORE_FOLDER_PREFIX = "gvfx-restore-";
 
 /**
  * Names a restore by its base backup's short id and its target time, so that data verified for one time is never used
@@ -255,5 +255,5 @@ export function restoreName(point: Pick<RestorePoint, "id" | "replay">): string 
 }
 
 export function restoreFolder(volumesRoot: string, point: Pick<RestorePoint, "id" | "replay">): string {
-  return `${volumesRoot}/${RESTORE_PREFIX}${restoreName(point)}`;
+  return `${volumesRoot}/${RESTORE_FOLDER_PREFIX}${restoreName(point)}`;
 }

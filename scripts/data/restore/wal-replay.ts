@@ -12,10 +12,10 @@ import {
 } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
 import { VerificationFailed } from "./operations";
-import { RUN_LABEL, script } from "./shell";
+import { RUN_LABEL_OPTION, buildNodeScript } from "./shell";
 import type { Replay } from "./types";
 
-type BasePostgres = BackupManifest["postgres"];
+type PostgresBackupInfo = BackupManifest["postgres"];
 
 export interface Commit {
   readonly lsn: string;
@@ -36,7 +36,11 @@ export interface ReplayEnd {
  * Parses the fetched stream's mark (its latest time and LSN), and checks that the stream matches the base backup.
  * @throws VerificationFailed if it is not the chosen stream, or ends before the target
  */
-export function parseMark(texts: { identity: string; mark: string }, replay: Replay, base: BasePostgres): StreamMark {
+export function parseStreamMark(
+  texts: { identity: string; mark: string },
+  replay: Replay,
+  base: PostgresBackupInfo,
+): StreamMark {
   const identity = streamIdentitySchema.safeParse(parseJson(texts.identity)).data;
   const mark = streamMarkSchema.safeParse(parseJson(texts.mark)).data;
   if (!identity || !mark)
@@ -46,7 +50,7 @@ export function parseMark(texts: { identity: string; mark: string }, replay: Rep
   if (found !== wanted) throw new VerificationFailed([`the base backup needs ${wanted}, and this is ${found}`]);
   if (Date.parse(mark.time) < replay.to.getTime())
     throw new VerificationFailed([`the stream ends at ${mark.time}, before ${replay.to.toISOString()}`]);
-  if (position(mark.lsn) < position(base.endLsn))
+  if (parseLsn(mark.lsn) < parseLsn(base.endLsn))
     throw new VerificationFailed([`the stream ends at ${mark.lsn}, before its base backup does (${base.endLsn})`]);
   return mark;
 }
@@ -55,7 +59,7 @@ export function parseMark(texts: { identity: string; mark: string }, replay: Rep
  * An awk program that reads pg_waldump's output. It prints the last commit up to $TARGET, then the next commit or
  * pg_waldump's exit status.
  */
-const FIND_COMMITS = `$1 == "status" { end = $0; exit }
+const FIND_COMMITS_AWK = `$1 == "status" { end = $0; exit }
 match($0, /desc: COMMIT(_PREPARED [0-9]+:)? [0-9-]+ [0-9:.]+/) {
   words = split(substr($0, RSTART, RLENGTH), word, " ")
   time = word[words - 1] "T" word[words] "Z"
@@ -73,13 +77,13 @@ END { if (last != "") print "last " last; print end }`;
 export function scanWalScript(
   image: string,
   folders: { readonly stream: string; readonly pgdata: string },
-  base: BasePostgres,
+  base: PostgresBackupInfo,
   mark: StreamMark,
   to: Date,
 ): string {
   const dump = `pg_waldump --path /wal --timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn} --rmgr Transaction`;
-  const scan = `{ ${dump}; echo "status $?"; } | awk ${quoted(FIND_COMMITS)}`;
-  return script(`wal=${quoted(`${folders.pgdata}/pg_wal`)}
+  const scan = `{ ${dump}; echo "status $?"; } | awk ${quoted(FIND_COMMITS_AWK)}`;
+  return buildNodeScript(`wal=${quoted(`${folders.pgdata}/pg_wal`)}
 stream=${quoted(`${folders.stream}/${STREAM_FILES.wal}`)}
 size=$(find "$wal" -maxdepth 1 -type f -printf '%s\\n' | sort -n | tail -n 1)
 for partial in "$stream"/*.partial; do
@@ -89,7 +93,7 @@ for partial in "$stream"/*.partial; do
   mv "$partial" "\${partial%.partial}"
 done
 [ ! -d "$stream" ] || find "$stream" -type f -name ${quoted("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
-docker run --rm ${RUN_LABEL} --log-driver none --network none --env TZ=UTC --env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`);
+docker run --rm ${RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`);
 }
 
 /**
@@ -97,7 +101,12 @@ docker run --rm ${RUN_LABEL} --log-driver none --network none --env TZ=UTC --env
  * @param lines output of scanWalScript
  * @throws VerificationFailed unless the WAL is continuous up to a commit after the target, or up to the stream's end
  */
-export function parseReplayEnd(lines: readonly string[], base: BasePostgres, mark: StreamMark, to: Date): ReplayEnd {
+export function parseReplayEnd(
+  lines: readonly string[],
+  base: PostgresBackupInfo,
+  mark: StreamMark,
+  to: Date,
+): ReplayEnd {
   const [lastCommit, next] = ["last", "next"].map((word): Commit | undefined => {
     const [, lsn, time] = lines.find((line) => line.startsWith(`${word} `))?.split(" ") ?? [];
     return lsn === undefined ? undefined : { lsn, time };
@@ -109,13 +118,13 @@ export function parseReplayEnd(lines: readonly string[], base: BasePostgres, mar
         (lastCommit ? `; the last readable commit is at ${lastCommit.time}` : ""),
     ]);
   }
-  const inBase = ({ lsn }: Commit): boolean => position(lsn) < position(base.endLsn);
+  const inBase = ({ lsn }: Commit): boolean => parseLsn(lsn) < parseLsn(base.endLsn);
   if (next && inBase(next))
     throw new VerificationFailed([`the base backup holds a commit of ${next.time}, after ${to.toISOString()}`]);
   return { lsn: lastCommit && !inBase(lastCommit) ? lastCommit.lsn : undefined, lastCommit };
 }
 
-function position(lsn: string): bigint {
+function parseLsn(lsn: string): bigint {
   const [high, low] = lsn.split("/").map((part) => BigInt(`0x${part}`));
   return (high << 32n) + low;
 }

@@ -3,24 +3,24 @@ import type { FileHandle } from "node:fs/promises";
 import type { Entry, LocalFileHeader } from "yauzl";
 import type { Problem } from "./types";
 
-const END_BYTES = 22;
-const LOCATOR_BYTES = 20;
-const LOCATOR = 0x07064b50;
-const END64 = 0x06064b50;
-const END64_BYTES = 56;
-const DESCRIPTOR = 0x08074b50;
-const HAS_DESCRIPTOR = 8;
-const UNKNOWN_32 = 0xffffffff;
-const UNKNOWN_16 = 0xffff;
+const END_RECORD_BYTES = 22;
+const ZIP64_LOCATOR_BYTES = 20;
+const ZIP64_LOCATOR_SIGNATURE = 0x07064b50;
+const ZIP64_END_SIGNATURE = 0x06064b50;
+const ZIP64_END_RECORD_BYTES = 56;
+const DESCRIPTOR_SIGNATURE = 0x08074b50;
+const HAS_DESCRIPTOR_FLAG = 8;
+const ZIP64_PLACEHOLDER_32 = 0xffffffff;
+const ZIP64_PLACEHOLDER_16 = 0xffff;
 
-const FIX = "The file was changed or damaged after the export. Export again, or copy the file again";
+const DAMAGED_ARCHIVE_FIX = "The file was changed or damaged after the export. Export again, or copy the file again";
 
-export interface Span {
+export interface MemberHeaders {
   readonly entry: Entry;
   readonly local: LocalFileHeader;
 }
 
-async function bytes(handle: FileHandle, position: number, length: number): Promise<Buffer> {
+async function readBytes(handle: FileHandle, position: number, length: number): Promise<Buffer> {
   const buffer = Buffer.alloc(Math.max(0, length));
   const { bytesRead } = await handle.read(buffer, 0, buffer.length, position);
   return buffer.subarray(0, bytesRead);
@@ -30,7 +30,7 @@ async function bytes(handle: FileHandle, position: number, length: number): Prom
  * Checks the zip end records against the central directory's actual size, offset and entry count, and that no bytes lie
  * between them.
  */
-export async function tailProblems(
+export async function endRecordProblems(
   handle: FileHandle,
   size: number,
   seen: {
@@ -40,30 +40,35 @@ export async function tailProblems(
     readonly directoryEnd: number;
   },
 ): Promise<Problem[]> {
-  const endStart = size - END_BYTES - seen.comment;
-  const end = await bytes(handle, endStart, END_BYTES);
+  const endStart = size - END_RECORD_BYTES - seen.comment;
+  const end = await readBytes(handle, endStart, END_RECORD_BYTES);
   const problems: Problem[] = [];
-  const wrong = (what: string): void => void problems.push({ place: "the archive's last record", what, fix: FIX });
+  const wrong = (what: string): void =>
+    void problems.push({ place: "the archive's last record", what, fix: DAMAGED_ARCHIVE_FIX });
   const length = seen.directoryEnd - seen.directoryStart;
   const check = (what: string, value: number, expected: number, unknown: number): void => {
     if (value !== expected && !(zip64 && value === unknown))
       wrong(`it gives ${value} as ${what}, and it is ${expected}`);
   };
-  const locator = await bytes(handle, Math.max(0, endStart - LOCATOR_BYTES), LOCATOR_BYTES);
-  const zip64 = endStart >= LOCATOR_BYTES && locator.length === LOCATOR_BYTES && locator.readUInt32LE(0) === LOCATOR;
-  check("the number of this part", end.readUInt16LE(4), 0, UNKNOWN_16);
-  check("the part with the directory", end.readUInt16LE(6), 0, UNKNOWN_16);
-  check("the count of members in this part", end.readUInt16LE(8), seen.entries, UNKNOWN_16);
-  check("the count of members", end.readUInt16LE(10), seen.entries, UNKNOWN_16);
-  check("the directory's length", end.readUInt32LE(12), length, UNKNOWN_32);
-  check("the directory's place", end.readUInt32LE(16), seen.directoryStart, UNKNOWN_32);
+  const locator = await readBytes(handle, Math.max(0, endStart - ZIP64_LOCATOR_BYTES), ZIP64_LOCATOR_BYTES);
+  const zip64 =
+    endStart >= ZIP64_LOCATOR_BYTES &&
+    locator.length === ZIP64_LOCATOR_BYTES &&
+    locator.readUInt32LE(0) === ZIP64_LOCATOR_SIGNATURE;
+  check("the number of this part", end.readUInt16LE(4), 0, ZIP64_PLACEHOLDER_16);
+  check("the part with the directory", end.readUInt16LE(6), 0, ZIP64_PLACEHOLDER_16);
+  check("the count of members in this part", end.readUInt16LE(8), seen.entries, ZIP64_PLACEHOLDER_16);
+  check("the count of members", end.readUInt16LE(10), seen.entries, ZIP64_PLACEHOLDER_16);
+  check("the directory's length", end.readUInt32LE(12), length, ZIP64_PLACEHOLDER_32);
+  check("the directory's place", end.readUInt32LE(16), seen.directoryStart, ZIP64_PLACEHOLDER_32);
   let next = endStart;
   if (zip64) {
     const start64 = Number(locator.readBigUInt64LE(8));
-    const end64 = await bytes(handle, start64, END64_BYTES);
+    const end64 = await readBytes(handle, start64, ZIP64_END_RECORD_BYTES);
     if (locator.readUInt32LE(4) !== 0 || locator.readUInt32LE(16) > 1)
       wrong("its zip64 locator names a part of a split archive");
-    if (end64.length < END64_BYTES || end64.readUInt32LE(0) !== END64) wrong("its zip64 record is damaged");
+    if (end64.length < ZIP64_END_RECORD_BYTES || end64.readUInt32LE(0) !== ZIP64_END_SIGNATURE)
+      wrong("its zip64 record is damaged");
     else {
       const values = [
         ["zip64 count in this part", 24, seen.entries],
@@ -74,7 +79,7 @@ export async function tailProblems(
       for (const [what, at, expected] of values)
         if (end64.readBigUInt64LE(at) !== BigInt(expected))
           wrong(`it gives ${end64.readBigUInt64LE(at)} as ${what}, and it is ${expected}`);
-      if (start64 + 12 + Number(end64.readBigUInt64LE(4)) !== endStart - LOCATOR_BYTES)
+      if (start64 + 12 + Number(end64.readBigUInt64LE(4)) !== endStart - ZIP64_LOCATOR_BYTES)
         wrong("its zip64 record has a wrong length");
       if (end64.readUInt32LE(16) !== 0 || end64.readUInt32LE(20) !== 0)
         wrong("its zip64 record names a part of a split archive");
@@ -88,7 +93,7 @@ export async function tailProblems(
         seen.directoryEnd < next
           ? "they belong to nothing: they lie between the archive's directory and its end"
           : "the archive's directory runs into its end",
-      fix: FIX,
+      fix: DAMAGED_ARCHIVE_FIX,
     });
   return problems;
 }
@@ -99,7 +104,7 @@ export async function tailProblems(
  */
 export async function layoutProblems(
   handle: FileHandle,
-  spans: readonly Span[],
+  spans: readonly MemberHeaders[],
   directoryStart: number,
 ): Promise<Problem[]> {
   const problems: Problem[] = [];
@@ -114,18 +119,19 @@ export async function layoutProblems(
           start > expected
             ? `they belong to no member: they lie before ${JSON.stringify(entry.fileName)}`
             : `${JSON.stringify(entry.fileName)} overlaps the member before it`,
-        fix: FIX,
+        fix: DAMAGED_ARCHIVE_FIX,
       });
     const dataEnd = local.fileDataStart + entry.compressedSize;
     const limit = spans[index + 1]?.entry.relativeOffsetOfLocalHeader ?? directoryStart;
-    for (const what of headerDifferences(span)) problems.push({ place: entry.fileName, what, fix: FIX });
-    const streamed = (entry.generalPurposeBitFlag & HAS_DESCRIPTOR) !== 0;
+    for (const what of headerDifferences(span))
+      problems.push({ place: entry.fileName, what, fix: DAMAGED_ARCHIVE_FIX });
+    const streamed = (entry.generalPurposeBitFlag & HAS_DESCRIPTOR_FLAG) !== 0;
     const descriptor = streamed ? await descriptorLength(handle, entry, dataEnd, limit) : 0;
     if (descriptor === undefined)
       problems.push({
         place: entry.fileName,
         what: "the record after its data does not agree with the archive's directory",
-        fix: FIX,
+        fix: DAMAGED_ARCHIVE_FIX,
       });
     expected = descriptor === undefined ? limit : dataEnd + descriptor;
   }
@@ -136,13 +142,13 @@ export async function layoutProblems(
         expected < directoryStart
           ? "they belong to no member: they lie before the archive's directory"
           : "the last member runs into the archive's directory",
-      fix: FIX,
+      fix: DAMAGED_ARCHIVE_FIX,
     });
   return problems;
 }
 
 /** Lists the fields in which a member's local header differs from the central directory. */
-function headerDifferences({ entry, local }: Span): string[] {
+function headerDifferences({ entry, local }: MemberHeaders): string[] {
   const found: string[] = [];
   const check = (what: string, inHeader: number, inDirectory: number): void => {
     if (inHeader !== inDirectory)
@@ -155,9 +161,9 @@ function headerDifferences({ entry, local }: Span): string[] {
   check("time", local.lastModFileTime, entry.lastModFileTime);
   check("date", local.lastModFileDate, entry.lastModFileDate);
   // A streamed member's header is written before its CRC and sizes are known. The data descriptor holds them instead.
-  const streamed = (entry.generalPurposeBitFlag & HAS_DESCRIPTOR) !== 0;
+  const streamed = (entry.generalPurposeBitFlag & HAS_DESCRIPTOR_FLAG) !== 0;
   const known = (value: number, inDirectory: number): boolean =>
-    value === inDirectory || (streamed && value === 0) || value === UNKNOWN_32;
+    value === inDirectory || (streamed && value === 0) || value === ZIP64_PLACEHOLDER_32;
   if (!known(local.crc32, entry.crc32)) check("CRC-32", local.crc32, entry.crc32);
   if (!known(local.compressedSize, entry.compressedSize))
     check("compressed size", local.compressedSize, entry.compressedSize);
@@ -176,7 +182,7 @@ async function descriptorLength(
   start: number,
   limit: number,
 ): Promise<number | undefined> {
-  const record = await bytes(handle, start, Math.min(24, Math.max(0, limit - start)));
+  const record = await readBytes(handle, start, Math.min(24, Math.max(0, limit - start)));
   for (const length of [16, 24, 12, 20]) {
     if (record.length < length || limit - start !== length) continue;
     const signed = length === 16 || length === 24;
@@ -184,9 +190,10 @@ async function descriptorLength(
     const wide = length >= 20;
     const number = (offset: number): number =>
       wide ? Number(record.readBigUInt64LE(offset)) : record.readUInt32LE(offset);
-    if (signed && record.readUInt32LE(0) !== DESCRIPTOR) continue;
+    if (signed && record.readUInt32LE(0) !== DESCRIPTOR_SIGNATURE) continue;
     // Convex's zip library streams members whose sizes appear only in the central directory.
-    const isSize = (value: number, size: number): boolean => value === size || (!wide && value === UNKNOWN_32);
+    const isSize = (value: number, size: number): boolean =>
+      value === size || (!wide && value === ZIP64_PLACEHOLDER_32);
     if (
       record.readUInt32LE(at) === entry.crc32 &&
       isSize(number(at + 4), entry.compressedSize) &&

@@ -5,13 +5,13 @@
 import { open, type FileHandle } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import * as yauzl from "yauzl";
-import { layoutProblems, tailProblems } from "./archive-layout";
-import { unreadable } from "./archive-explain";
+import { layoutProblems, endRecordProblems } from "./archive-layout";
+import { unreadableArchiveError } from "./archive-errors";
 import type { Problem } from "./types";
 import { SnapshotError } from "./types";
 
 /** A file in the zip archive, as described by the central directory. */
-export interface Member {
+export interface ArchiveMember {
   readonly name: string;
   readonly compressed: boolean;
   readonly crc32: number;
@@ -27,15 +27,15 @@ export interface Archive {
   /** Size of the zip file in bytes. */
   readonly bytes: number;
   /** The usable members, in file order. */
-  readonly members: readonly Member[];
+  readonly members: readonly ArchiveMember[];
   readonly problems: readonly Problem[];
   readonly handle: FileHandle;
   close(): Promise<void>;
 }
 
-const STORED = 0;
-const DEFLATED = 8;
-const ENCRYPTED = 1;
+const METHOD_STORED = 0;
+const METHOD_DEFLATED = 8;
+const ENCRYPTED_FLAG = 1;
 
 /**
  * Opens a zip file and checks its structure.
@@ -59,13 +59,13 @@ export async function openArchive(path: string): Promise<Archive> {
       );
     const { zip, entries, directoryStart, directoryEnd } = await readDirectory(path, handle, stat.size);
     try {
-      const problems: Problem[] = await tailProblems(handle, stat.size, {
+      const problems: Problem[] = await endRecordProblems(handle, stat.size, {
         comment: zip.comment.length,
         entries: entries.length,
         directoryStart,
         directoryEnd,
       });
-      const members: Member[] = [];
+      const members: ArchiveMember[] = [];
       const spans = [];
       const names = new Set<string>();
       for (const entry of entries.sort((a, b) => a.relativeOffsetOfLocalHeader - b.relativeOffsetOfLocalHeader)) {
@@ -74,7 +74,8 @@ export async function openArchive(path: string): Promise<Archive> {
         const local = await zip.readLocalFileHeaderPromise(entry).catch((error: Error) => error);
         const what = twice
           ? "the archive has two members of this name"
-          : (unusable(entry) ?? (local instanceof Error ? `its header is damaged (${local.message})` : undefined));
+          : (describeUnsupportedEntry(entry) ??
+            (local instanceof Error ? `its header is damaged (${local.message})` : undefined));
         if (what !== undefined)
           problems.push({
             place: entry.fileName,
@@ -86,7 +87,7 @@ export async function openArchive(path: string): Promise<Archive> {
         if (what === undefined)
           members.push({
             name: entry.fileName,
-            compressed: entry.compressionMethod === DEFLATED,
+            compressed: entry.compressionMethod === METHOD_DEFLATED,
             crc32: entry.crc32,
             compressedBytes: entry.compressedSize,
             bytes: entry.uncompressedSize,
@@ -106,9 +107,9 @@ export async function openArchive(path: string): Promise<Archive> {
   }
 }
 
-function unusable(entry: yauzl.Entry): string | undefined {
-  if ((entry.generalPurposeBitFlag & ENCRYPTED) !== 0) return "it is encrypted";
-  if (entry.compressionMethod !== STORED && entry.compressionMethod !== DEFLATED)
+function describeUnsupportedEntry(entry: yauzl.Entry): string | undefined {
+  if ((entry.generalPurposeBitFlag & ENCRYPTED_FLAG) !== 0) return "it is encrypted";
+  if (entry.compressionMethod !== METHOD_STORED && entry.compressionMethod !== METHOD_DEFLATED)
     return `it is compressed by method ${entry.compressionMethod}, which a snapshot never has`;
   const unixType = (entry.externalFileAttributes >>> 28) & 0xf;
   return unixType === 0xa ? "it is a symbolic link" : undefined;
@@ -153,6 +154,6 @@ async function readDirectory(path: string, handle: FileHandle, size: number) {
     for await (const entry of zip.eachEntry()) entries.push(entry);
     return { zip, entries, directoryStart, directoryEnd: cursor() };
   } catch (error) {
-    throw await unreadable(path, handle, size, error as Error);
+    throw await unreadableArchiveError(path, handle, size, error as Error);
   }
 }

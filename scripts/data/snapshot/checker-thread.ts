@@ -1,18 +1,18 @@
 /** Entry point of the worker threads that checkers.ts starts to validate blocks of documents. */
 import { parentPort } from "node:worker_threads";
-import type { ThreadAnswer, ThreadQuestion } from "./checkers";
+import type { ThreadResponse, ThreadRequest } from "./checkers";
 import { LineChecker } from "./line-checker";
 
 let checker = new LineChecker();
 
-parentPort!.on("message", (question: ThreadQuestion) => {
+parentPort!.on("message", (question: ThreadRequest) => {
   if (question === null) {
-    parentPort!.postMessage({ totals: checker.totals() } satisfies ThreadAnswer);
+    parentPort!.postMessage({ totals: checker.totals() } satisfies ThreadResponse);
     checker = new LineChecker();
     return;
   }
   const result = checker.check({ buffer: Buffer.from(question.buffer), length: question.length });
-  parentPort!.postMessage({ result, buffer: question.buffer } satisfies ThreadAnswer, [
+  parentPort!.postMessage({ result, buffer: question.buffer } satisfies ThreadResponse, [
     question.buffer,
     result.ids.buffer,
   ]);

@@ -6,42 +6,42 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { ProblemError } from "../../../contracts/problem";
-import { SOURCES } from "../../../environments/place";
+import { SOURCE_ROOT } from "../../../environments/source-root";
 import { LineChecker, type BlockResult, type CheckerTotals } from "./line-checker";
-import type { Block } from "./lines";
+import type { LineBlock } from "./lines";
 
-export interface Checkers {
+export interface BlockChecker {
   /** Maximum number of blocks that may be pending at once. */
-  readonly atOnce: number;
+  readonly maxPendingBlocks: number;
   /** Validates a block. Takes ownership of its buffer, and returns the buffer with the result. */
-  check(block: Block): Promise<{ readonly result: BlockResult; readonly buffer: Buffer }>;
+  check(block: LineBlock): Promise<{ readonly result: BlockResult; readonly buffer: Buffer }>;
   /** Returns the digests and number counts accumulated since the previous call, and resets them. */
   totals(): Promise<readonly CheckerTotals[]>;
   close(): Promise<void>;
 }
 
 /** Below this data size, starting worker threads takes longer than the validation itself. */
-const THREADS_FROM_BYTES = 48 * 1024 * 1024;
+const MIN_BYTES_FOR_THREADS = 48 * 1024 * 1024;
 /**
  * More threads would not help: one thread decompresses a table, only about twice as fast as one thread validates it.
  */
-const MOST_THREADS = 3;
+const MAX_THREADS = 3;
 
 /**
  * Creates a main-thread or multi-threaded checker, depending on the data size.
  * @param bytes uncompressed size of the data to validate
  */
-export function checkersFor(bytes: number): Checkers {
-  return bytes < THREADS_FROM_BYTES
-    ? new OwnChecker()
-    : new ThreadCheckers(Math.min(MOST_THREADS, Math.max(2, availableParallelism() - 1)));
+export function createBlockChecker(bytes: number): BlockChecker {
+  return bytes < MIN_BYTES_FOR_THREADS
+    ? new MainThreadChecker()
+    : new ThreadPoolChecker(Math.min(MAX_THREADS, Math.max(2, availableParallelism() - 1)));
 }
 
-export class OwnChecker implements Checkers {
-  readonly atOnce = 1;
+export class MainThreadChecker implements BlockChecker {
+  readonly maxPendingBlocks = 1;
   private checker = new LineChecker();
 
-  async check(block: Block): Promise<{ result: BlockResult; buffer: Buffer }> {
+  async check(block: LineBlock): Promise<{ result: BlockResult; buffer: Buffer }> {
     return { result: this.checker.check(block), buffer: block.buffer };
   }
   async totals(): Promise<CheckerTotals[]> {
@@ -53,26 +53,26 @@ export class OwnChecker implements Checkers {
 }
 
 /** A worker thread's response: a block's result, or the accumulated totals if the request was null. */
-export type ThreadAnswer =
+export type ThreadResponse =
   { readonly result: BlockResult; readonly buffer: ArrayBuffer } | { readonly totals: CheckerTotals };
-export type ThreadQuestion = { readonly buffer: ArrayBuffer; readonly length: number } | null;
+export type ThreadRequest = { readonly buffer: ArrayBuffer; readonly length: number } | null;
 
-export class ThreadCheckers implements Checkers {
-  readonly atOnce: number;
-  private readonly threads: Thread[];
+export class ThreadPoolChecker implements BlockChecker {
+  readonly maxPendingBlocks: number;
+  private readonly threads: CheckerThread[];
   private next = 0;
 
   constructor(threads: number) {
-    const code = threadCode();
-    this.threads = Array.from({ length: threads }, () => new Thread(code));
-    this.atOnce = 2 * threads;
+    const code = bundleThreadCode();
+    this.threads = Array.from({ length: threads }, () => new CheckerThread(code));
+    this.maxPendingBlocks = 2 * threads;
   }
 
-  async check({ buffer, length }: Block): Promise<{ result: BlockResult; buffer: Buffer }> {
+  async check({ buffer, length }: LineBlock): Promise<{ result: BlockResult; buffer: Buffer }> {
     const thread = this.threads[this.next++ % this.threads.length];
     const memory = buffer.buffer as ArrayBuffer;
-    const answer = (await thread.ask({ buffer: memory, length }, [memory])) as Extract<
-      ThreadAnswer,
+    const answer = (await thread.request({ buffer: memory, length }, [memory])) as Extract<
+      ThreadResponse,
       { result: unknown }
     >;
     return { result: answer.result, buffer: Buffer.from(answer.buffer) };
@@ -80,7 +80,7 @@ export class ThreadCheckers implements Checkers {
   totals(): Promise<CheckerTotals[]> {
     return Promise.all(
       this.threads.map(
-        async (thread) => ((await thread.ask(null, [])) as Extract<ThreadAnswer, { totals: unknown }>).totals,
+        async (thread) => ((await thread.request(null, [])) as Extract<ThreadResponse, { totals: unknown }>).totals,
       ),
     );
   }
@@ -90,9 +90,9 @@ export class ThreadCheckers implements Checkers {
 }
 
 /** A worker thread that validates blocks, and responds to requests in order. */
-class Thread {
+class CheckerThread {
   private readonly worker: Worker;
-  private readonly waiting: { resolve: (answer: ThreadAnswer) => void; reject: (error: Error) => void }[] = [];
+  private readonly waiting: { resolve: (answer: ThreadResponse) => void; reject: (error: Error) => void }[] = [];
   private dead: Error | undefined;
 
   constructor(code: string) {
@@ -101,7 +101,7 @@ class Thread {
       eval: true,
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 },
     });
-    this.worker.on("message", (answer: ThreadAnswer) => this.waiting.shift()?.resolve(answer));
+    this.worker.on("message", (answer: ThreadResponse) => this.waiting.shift()?.resolve(answer));
     const fail = (error: Error): void => {
       this.dead = error;
       for (const { reject } of this.waiting.splice(0)) reject(error);
@@ -110,7 +110,7 @@ class Thread {
     this.worker.on("exit", () => fail(new ProblemError("thread-ended", {}, "a checking thread ended early")));
   }
 
-  ask(question: ThreadQuestion, transfer: ArrayBuffer[]): Promise<ThreadAnswer> {
+  request(question: ThreadRequest, transfer: ArrayBuffer[]): Promise<ThreadResponse> {
     if (this.dead) return Promise.reject(this.dead);
     return new Promise((resolve, reject) => {
       this.waiting.push({ resolve, reject });
@@ -123,18 +123,18 @@ class Thread {
   }
 }
 
-let compiled: string | undefined;
+let cachedThreadCode: string | undefined;
 
 /**
  * Returns the worker thread's code, bundled on first use like every entry point (scripts/bundle.cjs). It is therefore
  * never stale, and needs no separate build output.
  */
-function threadCode(): string {
-  if (compiled === undefined) {
+function bundleThreadCode(): string {
+  if (cachedThreadCode === undefined) {
     // oxlint-disable-next-line typescript/no-require-imports -- loaded only where threads are used
     const { buildSync } = require("esbuild") as typeof import("esbuild");
     const { outputFiles } = buildSync({
-      entryPoints: [join(SOURCES, "scripts/data/snapshot/checker-thread.ts")],
+      entryPoints: [join(SOURCE_ROOT, "scripts/data/snapshot/checker-thread.ts")],
       bundle: true,
       platform: "node",
       format: "cjs",
@@ -142,7 +142,7 @@ function threadCode(): string {
       write: false,
       logLevel: "error",
     });
-    compiled = outputFiles[0].text;
+    cachedThreadCode = outputFiles[0].text;
   }
-  return compiled;
+  return cachedThreadCode;
 }

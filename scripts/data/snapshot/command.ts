@@ -8,12 +8,12 @@ import { createActionFactory, type CommandContext } from "../../systems/command-
 import type { CommandIo } from "../../command/io";
 import { EXIT } from "../../command/exit-codes";
 import { SIDES, type Side } from "../../systems/sides";
-import { diffFileAgainst, validateFileAgainst } from "../convex/against-file";
-import { explain } from "../convex/explain";
+import { diffFileWithSide, compareFileWithSide } from "../convex/file-comparison";
+import { explainConvexError } from "../convex/error-hints";
 import type { ConvexDependencies } from "../convex/sides";
-import { textAgainst, textProblems, textSnapshot } from "../convex/text";
+import { formatComparison, formatSnapshotProblems, formatSnapshotSummary } from "../convex/text";
 import { diffSnapshots } from "./diff";
-import { textDiff } from "./text-diff";
+import { formatSnapshotDiff } from "./text-diff";
 import { SnapshotError, type TableDiff } from "./types";
 import { validateSnapshot } from "./validate";
 
@@ -31,7 +31,7 @@ interface ValidateFlags {
  */
 export function snapshotCommands(environment: () => Environment, io: SnapshotCommandDependencies = {}): Command[] {
   const run = createActionFactory(environment, io, {
-    explain,
+    explain: explainConvexError,
     interrupt: { result: "Interrupted; nothing was changed." },
   });
   const convexOf = ({ signal, say, progress }: CommandContext) => ({ signal, say, progress, access: io.access });
@@ -40,7 +40,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
     try {
       return await work();
     } catch (error) {
-      if (!(error instanceof SnapshotError) || !error.found) throw error;
+      if (!(error instanceof SnapshotError) || !error.isCorrupt) throw error;
       printResult({ path: error.path, problems: [error.problem] }, error.message);
       return EXIT.failed;
     }
@@ -67,13 +67,15 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
           const convex = convexOf(task);
           const report = await validateSnapshot(file, { ...convex, filesRequired: !withoutFiles, acceptMixedNumbers });
           if (report.problems.length > 0 || side === undefined) {
-            task.printResult(report, () => textValidated(textSnapshot(report), textProblems(report.problems), side));
+            task.printResult(report, () =>
+              formatValidationResult(formatSnapshotSummary(report), formatSnapshotProblems(report.problems), side),
+            );
             return report.problems.length > 0 ? EXIT.failed : EXIT.ok;
           }
-          const compared = await validateFileAgainst(task.connection, report, side, convex);
+          const compared = await compareFileWithSide(task.connection, report, side, convex);
           task.printResult(
             { ...report, against: { side, ...compared } },
-            () => `${textSnapshot(report)}\n\n${textAgainst(compared, side)}`,
+            () => `${formatSnapshotSummary(report)}\n\n${formatComparison(compared, side)}`,
           );
           return compared.problems.length > 0 ? EXIT.failed : EXIT.ok;
         }),
@@ -97,20 +99,20 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
           const diffs =
             side === undefined
               ? await diffSnapshots(file, other!, convexOf(task))
-              : await diffFileAgainst(task.connection, file, side, convexOf(task));
+              : await diffFileWithSide(task.connection, file, side, convexOf(task));
           task.printResult({ first: file, second: other ?? side, tables: diffs }, () =>
-            textDiff(diffs, file, other ?? `Convex of ${side}`),
+            formatSnapshotDiff(diffs, file, other ?? `Convex of ${side}`),
           );
-          return diffs.some(differs) ? EXIT.failed : EXIT.ok;
+          return diffs.some(hasDifferences) ? EXIT.failed : EXIT.ok;
         }),
       ),
     );
   return [validate, diff];
 }
 
-const differs = ({ added, removed, changed }: TableDiff): boolean => added + removed + changed > 0;
+const hasDifferences = ({ added, removed, changed }: TableDiff): boolean => added + removed + changed > 0;
 
-function textValidated(snapshot: string, problems: string, side: Side | undefined): string {
+function formatValidationResult(snapshot: string, problems: string, side: Side | undefined): string {
   if (problems === "") return `${snapshot}\nThe snapshot is valid.`;
   return `${snapshot}\n\nThe snapshot must not be imported:\n${problems}${side === undefined ? "" : `\nIt was not compared with Convex of ${side}.`}`;
 }

@@ -2,11 +2,11 @@
 import { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { crc32, createInflateRaw, inflateRaw, type InflateRaw } from "node:zlib";
-import type { Archive, Member } from "./archive";
+import type { Archive, ArchiveMember } from "./archive";
 import { SnapshotError } from "./types";
 
 /** A member up to this compressed size is read in one call, because setting up streams would cost more. */
-const AT_ONCE_BYTES = 256 * 1024;
+const SMALL_MEMBER_BYTES = 256 * 1024;
 /** Size of each read from the zip file. */
 const READ_BYTES = 256 * 1024;
 /** Size of each decompressed chunk: large enough to amortize thread switches, small enough to bound memory use. */
@@ -16,7 +16,11 @@ const CHUNK_BYTES = 256 * 1024;
  * Yields a zip member's uncompressed bytes in chunks.
  * @throws SnapshotError if the data is corrupt, or its size or CRC-32 does not match the central directory
  */
-export async function* contents(archive: Archive, member: Member, signal?: AbortSignal): AsyncGenerator<Buffer> {
+export async function* readMemberContents(
+  archive: Archive,
+  member: ArchiveMember,
+  signal?: AbortSignal,
+): AsyncGenerator<Buffer> {
   const damaged = (what: string): SnapshotError =>
     new SnapshotError(archive.path, {
       place: member.name,
@@ -25,9 +29,9 @@ export async function* contents(archive: Archive, member: Member, signal?: Abort
     });
   let read = 0;
   let crc = 0;
-  for await (const chunk of member.compressedBytes <= AT_ONCE_BYTES && member.bytes <= 4 * AT_ONCE_BYTES
-    ? atOnce(archive, member, damaged)
-    : streamed(archive, member, damaged)) {
+  for await (const chunk of member.compressedBytes <= SMALL_MEMBER_BYTES && member.bytes <= 4 * SMALL_MEMBER_BYTES
+    ? readSmallMember(archive, member, damaged)
+    : streamLargeMember(archive, member, damaged)) {
     signal?.throwIfAborted();
     read += chunk.length;
     if (read > member.bytes)
@@ -37,10 +41,12 @@ export async function* contents(archive: Archive, member: Member, signal?: Abort
   }
   if (read !== member.bytes) throw damaged(`it has ${read} bytes, and the archive's directory gives ${member.bytes}`);
   if (crc !== member.crc32)
-    throw damaged(`its bytes have the CRC-32 ${hex(crc)}, and the archive's directory gives ${hex(member.crc32)}`);
+    throw damaged(
+      `its bytes have the CRC-32 ${formatCrc(crc)}, and the archive's directory gives ${formatCrc(member.crc32)}`,
+    );
 }
 
-const hex = (crc: number): string => crc.toString(16).padStart(8, "0");
+const formatCrc = (crc: number): string => crc.toString(16).padStart(8, "0");
 
 const inflateWithEngine = promisify(
   inflateRaw as unknown as (
@@ -50,9 +56,9 @@ const inflateWithEngine = promisify(
   ) => void,
 );
 
-async function* atOnce(
+async function* readSmallMember(
   archive: Archive,
-  member: Member,
+  member: ArchiveMember,
   damaged: (what: string) => SnapshotError,
 ): AsyncGenerator<Buffer> {
   const raw = Buffer.allocUnsafe(member.compressedBytes);
@@ -72,7 +78,7 @@ async function* atOnce(
  * Reads a byte range of the zip file in chunks. A read stream is avoided, because destroying it would close the shared
  * file handle.
  */
-async function* pieces(archive: Archive, start: number, length: number): AsyncGenerator<Buffer> {
+async function* readByteRange(archive: Archive, start: number, length: number): AsyncGenerator<Buffer> {
   for (let at = 0; at < length;) {
     const piece = Buffer.allocUnsafe(Math.min(READ_BYTES, length - at));
     const { bytesRead } = await archive.handle.read(piece, 0, piece.length, start + at);
@@ -82,12 +88,12 @@ async function* pieces(archive: Archive, start: number, length: number): AsyncGe
   }
 }
 
-async function* streamed(
+async function* streamLargeMember(
   archive: Archive,
-  member: Member,
+  member: ArchiveMember,
   damaged: (what: string) => SnapshotError,
 ): AsyncGenerator<Buffer> {
-  const raw = pieces(archive, member.start, member.compressedBytes);
+  const raw = readByteRange(archive, member.start, member.compressedBytes);
   if (!member.compressed) return yield* raw;
   const source = Readable.from(raw, { objectMode: false, highWaterMark: READ_BYTES });
   const inflate = createInflateRaw({ chunkSize: CHUNK_BYTES });

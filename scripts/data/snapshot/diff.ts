@@ -1,13 +1,13 @@
 /** Compares two snapshots, document by document. */
 import { silentProgress, type ProgressStep } from "../../command/progress";
-import { contents } from "./contents";
+import { readMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
-import { Fingerprint, IdTable } from "./id-table";
-import { eachLine } from "./lines";
-import { STORAGE } from "./members";
+import { IdFingerprint, IdTable } from "./id-table";
+import { forEachLine } from "./lines";
+import { STORAGE_TABLE } from "./members";
 import { openSnapshot, type OpenedSnapshot } from "./open";
 import { DocumentScanner } from "./scanner";
-import { storageRow } from "./storage-row";
+import { parseStorageRow } from "./storage-row";
 import { SnapshotError, type DiffKind, type SnapshotOptions, type TableDiff } from "./types";
 
 export interface DiffOptions extends SnapshotOptions {
@@ -31,7 +31,7 @@ export async function diffSnapshots(a: string, b: string, options: DiffOptions =
   try {
     const second = await openSnapshot(b);
     try {
-      return await compare(first, second, options);
+      return await compareSnapshots(first, second, options);
     } finally {
       await second.close();
     }
@@ -40,13 +40,13 @@ export async function diffSnapshots(a: string, b: string, options: DiffOptions =
   }
 }
 
-async function compare(
+async function compareSnapshots(
   first: OpenedSnapshot,
   second: OpenedSnapshot,
   { progress = silentProgress, signal, samples = 10, mostSlots }: DiffOptions,
 ): Promise<TableDiff[]> {
   const tables = [
-    ...new Set([...first.tables(), ...second.tables(), ...(first.hasFiles || second.hasFiles ? [STORAGE] : [])]),
+    ...new Set([...first.tables(), ...second.tables(), ...(first.hasFiles || second.hasFiles ? [STORAGE_TABLE] : [])]),
   ].sort();
   const step = progress.step(
     "comparing the snapshots",
@@ -55,7 +55,7 @@ async function compare(
   try {
     const diffs: TableDiff[] = [];
     for (const table of tables)
-      diffs.push(await new TableComparison(first, second, table, { step, signal, samples, mostSlots }).run());
+      diffs.push(await new TableDiffer(first, second, table, { step, signal, samples, mostSlots }).run());
     const different = diffs.filter(({ added, removed, changed }) => added + removed + changed > 0).length;
     step.done(different === 0 ? `${diffs.length} tables, all equal` : `${different} of ${diffs.length} tables differ`);
     return diffs;
@@ -65,7 +65,7 @@ async function compare(
   }
 }
 
-interface Comparing {
+interface TableDifferOptions {
   readonly step: ProgressStep;
   readonly signal: AbortSignal | undefined;
   readonly samples: number;
@@ -76,7 +76,7 @@ interface Comparing {
  * Diffs one table. The first snapshot's ids and document hashes go into a hash table, and the second snapshot's ids are
  * marked in it. Ids left unmarked were removed.
  */
-class TableComparison {
+class TableDiffer {
   private readonly samples: { id: string; kind: DiffKind }[] = [];
   private added = 0;
   private removed = 0;
@@ -86,17 +86,17 @@ class TableComparison {
     private readonly first: OpenedSnapshot,
     private readonly second: OpenedSnapshot,
     private readonly table: string,
-    private readonly options: Comparing,
+    private readonly options: TableDifferOptions,
   ) {}
 
   async run(): Promise<TableDiff> {
     const ids = new IdTable({ values: true, mostSlots: this.options.mostSlots });
     const digests = [new MultisetDigest(), new MultisetDigest()] as const;
-    await this.pass(ids, digests);
+    await this.comparePartition(ids, digests);
     // The digests cover every document, so equal tables need no further passes. Those only identify differences, and a
     // larger table needs more of them.
     const isEqual = digests[0].hex() === digests[1].hex();
-    if (!isEqual) while (ids.nextPart()) await this.pass(ids, undefined);
+    if (!isEqual) while (ids.nextPartition()) await this.comparePartition(ids, undefined);
     const { table, added, removed, changed, samples } = this;
     // The id table truncates hashes to 64 bits, so it can miss a difference that the full digests detect.
     if (added + removed + changed === 0 && !isEqual)
@@ -108,57 +108,60 @@ class TableComparison {
     return { table, added, removed, changed, samples };
   }
 
-  private async pass(ids: IdTable, digests: readonly [MultisetDigest, MultisetDigest] | undefined): Promise<void> {
+  private async comparePartition(
+    ids: IdTable,
+    digests: readonly [MultisetDigest, MultisetDigest] | undefined,
+  ): Promise<void> {
     const hash = digests?.[0] ?? new MultisetDigest();
-    await this.each(this.first, hash, (fingerprint, id) => {
+    await this.forEachDocument(this.first, hash, (fingerprint, id) => {
       const seen = ids.add(fingerprint.high, fingerprint.low);
-      if (seen === "again") throw this.duplicateId(this.first, id());
-      if (seen === "new") ids.set(hash.high, hash.low);
+      if (seen === "again") throw this.duplicateIdError(this.first, id());
+      if (seen === "new") ids.setValue(hash.high, hash.low);
     });
     const other = digests?.[1] ?? new MultisetDigest();
-    await this.each(this.second, other, (fingerprint, id) => {
+    await this.forEachDocument(this.second, other, (fingerprint, id) => {
       const seen = ids.find(fingerprint.high, fingerprint.low);
       if (seen === "elsewhere") return;
       if (seen === "new") {
         this.added++;
-        this.sample(id, "added");
-      } else if (!ids.mark()) throw this.duplicateId(this.second, id());
-      else if (!ids.has(other.high, other.low)) {
+        this.recordSample(id, "added");
+      } else if (!ids.mark()) throw this.duplicateIdError(this.second, id());
+      else if (!ids.hasValue(other.high, other.low)) {
         this.changed++;
-        this.sample(id, "changed");
+        this.recordSample(id, "changed");
       }
     });
-    const left = ids.unmarked();
+    const left = ids.countUnmarked();
     this.removed += left;
     // Only the first snapshot has the ids of removed documents, so read it again to collect samples.
     let wanted = Math.min(left, this.options.samples - this.samples.length);
     if (wanted <= 0) return;
-    await this.each(this.first, new MultisetDigest(), (fingerprint, id) => {
-      if (wanted === 0 || ids.find(fingerprint.high, fingerprint.low) !== "again" || ids.marked()) return;
-      this.sample(id, "removed");
+    await this.forEachDocument(this.first, new MultisetDigest(), (fingerprint, id) => {
+      if (wanted === 0 || ids.find(fingerprint.high, fingerprint.low) !== "again" || ids.isMarked()) return;
+      this.recordSample(id, "removed");
       wanted--;
     });
   }
 
-  private duplicateId({ path }: OpenedSnapshot, id: string): SnapshotError {
+  private duplicateIdError({ path }: OpenedSnapshot, id: string): SnapshotError {
     const fix = `Validate it first: gvfx data validate ${path}`;
     return new SnapshotError(path, { place: this.table, what: `the _id ${id} is there twice`, fix });
   }
 
-  private sample(id: () => string, kind: DiffKind): void {
+  private recordSample(id: () => string, kind: DiffKind): void {
     if (this.samples.length < this.options.samples) this.samples.push({ id: id(), kind });
   }
 
   /** Calls `onDocument` for each document after its text was added to `hash`. */
-  private async each(
+  private async forEachDocument(
     snapshot: OpenedSnapshot,
     hash: MultisetDigest,
-    onDocument: (fingerprint: Fingerprint, id: () => string) => void,
+    onDocument: (fingerprint: IdFingerprint, id: () => string) => void,
   ): Promise<void> {
     const member = snapshot.member(this.table);
     if (member === undefined) return;
     const scanner = new DocumentScanner();
-    const fingerprint = new Fingerprint();
+    const fingerprint = new IdFingerprint();
     const { step, signal } = this.options;
     const onLine = (buffer: Buffer, start: number, end: number, line: number): void => {
       if (!scanner.scan(buffer, start, end) || scanner.idStart === -1)
@@ -170,21 +173,21 @@ class TableComparison {
       const { idStart, idEnd } = scanner;
       const id = (): string => buffer.toString("latin1", idStart, idEnd);
       hash.add(
-        this.table === STORAGE
-          ? this.storedFile(snapshot, buffer.toString("utf8", start, end))
+        this.table === STORAGE_TABLE
+          ? this.storedFileIdentity(snapshot, buffer.toString("utf8", start, end))
           : buffer.subarray(start, end),
       );
-      onDocument(fingerprint.of(buffer, idStart, idEnd), id);
+      onDocument(fingerprint.compute(buffer, idStart, idEnd), id);
     };
-    await eachLine(contents(snapshot.archive, member, signal), onLine, (bytes) => step.advance(bytes));
+    await forEachLine(readMemberContents(snapshot.archive, member, signal), onLine, (bytes) => step.advance(bytes));
   }
 
   /**
    * Returns the text by which stored files are compared: the row's fields in a fixed order, plus the content's CRC-32
    * and size.
    */
-  private storedFile(snapshot: OpenedSnapshot, line: string): string {
-    const row = storageRow(line);
+  private storedFileIdentity(snapshot: OpenedSnapshot, line: string): string {
+    const row = parseStorageRow(line);
     if (typeof row === "string")
       throw new SnapshotError(snapshot.path, {
         place: "_storage/documents.jsonl",

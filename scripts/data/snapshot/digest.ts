@@ -4,15 +4,15 @@
  */
 import { hash } from "node:crypto";
 
-const LANES = 8;
+const LANE_COUNT = 8;
 /**
  * Each lane is a double, which sums 32-bit words exactly up to 2^53, so carries are propagated only every 2^20 lines.
  */
-const CARRY_EVERY = 2 ** 20;
-const LANE = 2 ** 32;
+const LINES_PER_CARRY = 2 ** 20;
+const LANE_MODULUS = 2 ** 32;
 
 export class MultisetDigest {
-  private readonly lanes = new Float64Array(LANES);
+  private readonly lanes = new Float64Array(LANE_COUNT);
   private pending = 0;
 
   /** Adds a line to the digest, and sets `high` and `low` to the first 64 bits of its SHA-256. */
@@ -20,7 +20,7 @@ export class MultisetDigest {
     // Get the hash as a string: allocating a Buffer per line costs more than the hashing.
     const sum = hash("sha256", bytes, "binary");
     const { lanes } = this;
-    for (let lane = 0, at = 0; lane < LANES; lane++, at += 4) {
+    for (let lane = 0, at = 0; lane < LANE_COUNT; lane++, at += 4) {
       lanes[lane] +=
         sum.charCodeAt(at) * 0x1000000 +
         (sum.charCodeAt(at + 1) << 16) +
@@ -31,7 +31,7 @@ export class MultisetDigest {
       ((sum.charCodeAt(0) << 24) | (sum.charCodeAt(1) << 16) | (sum.charCodeAt(2) << 8) | sum.charCodeAt(3)) >>> 0;
     this.low =
       ((sum.charCodeAt(4) << 24) | (sum.charCodeAt(5) << 16) | (sum.charCodeAt(6) << 8) | sum.charCodeAt(7)) >>> 0;
-    if (++this.pending === CARRY_EVERY) this.carry();
+    if (++this.pending === LINES_PER_CARRY) this.carry();
   }
 
   /** First 32 bits of the most recently added line's SHA-256. */
@@ -41,10 +41,10 @@ export class MultisetDigest {
 
   private carry(): void {
     let carried = 0;
-    for (let lane = LANES - 1; lane >= 0; lane--) {
+    for (let lane = LANE_COUNT - 1; lane >= 0; lane--) {
       const sum = this.lanes[lane] + carried;
-      carried = Math.floor(sum / LANE);
-      this.lanes[lane] = sum - carried * LANE;
+      carried = Math.floor(sum / LANE_MODULUS);
+      this.lanes[lane] = sum - carried * LANE_MODULUS;
     }
     this.pending = 0;
   }
@@ -52,7 +52,7 @@ export class MultisetDigest {
   /** Merges the sum of another digest, such as a worker thread's. */
   addSum(lanes: Float64Array): void {
     this.carry();
-    for (let lane = 0; lane < LANES; lane++) this.lanes[lane] += lanes[lane];
+    for (let lane = 0; lane < LANE_COUNT; lane++) this.lanes[lane] += lanes[lane];
     this.carry();
   }
 

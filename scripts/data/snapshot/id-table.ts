@@ -8,11 +8,11 @@
  */
 
 /** Initial capacity of the hash table. */
-const FIRST_SLOTS = 2 ** 14;
+const INITIAL_SLOTS = 2 ** 14;
 /** Maximum load factor. Above it, probe sequences become long. */
-const FULLEST = 0.7;
+const MAX_LOAD_FACTOR = 0.7;
 /** Holds 5.8 million ids in 64 MiB. That is one pass for 1 GiB of small documents (200 bytes each, 5.4 million). */
-const MOST_SLOTS = 2 ** 23;
+const MAX_SLOTS = 2 ** 23;
 
 export interface IdTableOptions {
   /** Whether each id carries a 64-bit value. This doubles the memory per id, and halves the ids per pass. */
@@ -22,14 +22,14 @@ export interface IdTableOptions {
 }
 
 /** Returns the first slot to probe, before masking. It avoids the low bits of `high`, which select the partition. */
-const slotOf = (high: number, low: number): number => low ^ (high >>> 3);
+const firstProbeSlot = (high: number, low: number): number => low ^ (high >>> 3);
 
 /** A 64-bit hash of a document id. `low` is never 0, because 0 marks an empty slot. */
-export class Fingerprint {
+export class IdFingerprint {
   high = 0;
   low = 1;
 
-  of(bytes: Uint8Array, start: number, end: number): this {
+  compute(bytes: Uint8Array, start: number, end: number): this {
     let high = 0x811c9dc5 | 0;
     let low = 0x2545f491 ^ (end - start);
     for (let i = start; i < end; i++) {
@@ -46,7 +46,7 @@ export class Fingerprint {
   }
 }
 
-export type Seen = "new" | "again" | "elsewhere";
+export type LookupResult = "new" | "again" | "elsewhere";
 
 export class IdTable {
   private ids!: Uint32Array;
@@ -63,12 +63,12 @@ export class IdTable {
   private mask = 0;
   private part = 0;
   /** Partitions deferred to later passes. Each may be split again during its own pass. */
-  private readonly left: { readonly mask: number; readonly part: number }[] = [];
+  private readonly pendingPartitions: { readonly mask: number; readonly part: number }[] = [];
 
   constructor({ values = false, mostSlots }: IdTableOptions = {}) {
     this.withValues = values;
-    this.mostSlots = mostSlots ?? (values ? MOST_SLOTS / 2 : MOST_SLOTS);
-    this.withRoom(Math.min(FIRST_SLOTS, this.mostSlots));
+    this.mostSlots = mostSlots ?? (values ? MAX_SLOTS / 2 : MAX_SLOTS);
+    this.allocate(Math.min(INITIAL_SLOTS, this.mostSlots));
   }
 
   /** Number of ids stored for the current partition. */
@@ -77,8 +77,8 @@ export class IdTable {
   }
 
   /** Clears the table and switches to the next deferred partition. Returns false if none is left. */
-  nextPart(): boolean {
-    const next = this.left.pop();
+  nextPartition(): boolean {
+    const next = this.pendingPartitions.pop();
     if (next === undefined) return false;
     [this.mask, this.part] = [next.mask, next.part];
     this.clear();
@@ -88,12 +88,12 @@ export class IdTable {
   /**
    * Adds a fingerprint. Returns "again" if it was already present, or "elsewhere" if it belongs to another partition.
    */
-  add(high: number, low: number): Seen {
+  add(high: number, low: number): LookupResult {
     const seen = this.find(high, low);
     if (seen !== "new") return seen;
-    if (this.filled + 1 > this.slots * FULLEST) {
+    if (this.filled + 1 > this.slots * MAX_LOAD_FACTOR) {
       do this.grow();
-      while (this.filled + 1 > this.slots * FULLEST);
+      while (this.filled + 1 > this.slots * MAX_LOAD_FACTOR);
       if (this.find(high, low) === "elsewhere") return "elsewhere";
     }
     this.ids[2 * this.slot] = high;
@@ -103,11 +103,11 @@ export class IdTable {
   }
 
   /** Looks up a fingerprint without adding it. Returns "new" if it is absent. */
-  find(high: number, low: number): Seen {
+  find(high: number, low: number): LookupResult {
     if ((high & this.mask) !== this.part) return "elsewhere";
     const { ids } = this;
     const last = this.slots - 1;
-    let slot = slotOf(high, low) & last;
+    let slot = firstProbeSlot(high, low) & last;
     while (ids[2 * slot + 1] !== 0) {
       if (ids[2 * slot] === high && ids[2 * slot + 1] === low) {
         this.slot = slot;
@@ -120,13 +120,13 @@ export class IdTable {
   }
 
   /** Sets the value of the most recently added or found id. */
-  set(high: number, low: number): void {
+  setValue(high: number, low: number): void {
     this.values![2 * this.slot] = high;
     this.values![2 * this.slot + 1] = low;
   }
 
   /** Returns whether the most recently added or found id has this value. */
-  has(high: number, low: number): boolean {
+  hasValue(high: number, low: number): boolean {
     return this.values![2 * this.slot] === high >>> 0 && this.values![2 * this.slot + 1] === low >>> 0;
   }
 
@@ -138,16 +138,16 @@ export class IdTable {
   }
 
   /** Returns whether the most recently added or found id is marked. */
-  marked(): boolean {
+  isMarked(): boolean {
     return this.marks![this.slot] === 1;
   }
 
   /** Counts the unmarked ids. */
-  unmarked(): number {
+  countUnmarked(): number {
     return this.filled - this.marks!.reduce((sum, mark) => sum + mark, 0);
   }
 
-  private withRoom(slots: number): void {
+  private allocate(slots: number): void {
     this.slots = slots;
     this.ids = new Uint32Array(2 * slots);
     if (!this.withValues) return;
@@ -158,7 +158,7 @@ export class IdTable {
   private grow(): void {
     if (2 * this.slots > this.mostSlots) {
       const mask = 2 * this.mask + 1;
-      this.left.push({ mask, part: this.part | (this.mask + 1) });
+      this.pendingPartitions.push({ mask, part: this.part | (this.mask + 1) });
       this.mask = mask;
       this.rehash(this.slots);
     } else this.rehash(2 * this.slots);
@@ -184,10 +184,10 @@ export class IdTable {
       kept[at++] = this.values![2 * slot + 1];
     }
     if (slots === this.slots) this.clear();
-    else this.withRoom(slots);
+    else this.allocate(slots);
     for (at = 0; at < kept.length;) {
       const [high, low] = [kept[at++], kept[at++]];
-      let slot = slotOf(high, low) & (slots - 1);
+      let slot = firstProbeSlot(high, low) & (slots - 1);
       while (this.ids[2 * slot + 1] !== 0) slot = (slot + 1) & (slots - 1);
       this.ids[2 * slot] = high;
       this.ids[2 * slot + 1] = low;

@@ -3,10 +3,10 @@
  * one table.
  */
 import { MultisetDigest } from "./digest";
-import { Fingerprint } from "./id-table";
-import { linesOf, type Block } from "./lines";
-import type { FieldNumbers } from "./number-kinds";
-import { LISTED } from "./problems";
+import { IdFingerprint } from "./id-table";
+import { forEachLineInBlock, type LineBlock } from "./lines";
+import type { FieldNumberCounts } from "./number-kinds";
+import { MAX_LISTED_PER_KIND } from "./problems";
 import { DocumentScanner } from "./scanner";
 
 export interface LineProblem {
@@ -28,31 +28,31 @@ export interface BlockResult {
 
 export interface CheckerTotals {
   readonly sum: Float64Array;
-  readonly numbers: readonly FieldNumbers[];
+  readonly numbers: readonly FieldNumberCounts[];
 }
 
 /** Matches a Convex id: base 32 of a table number (1 to 5 bytes), 16 id bytes and a 2-byte checksum. */
-const ID = /^[0-9a-z]{31,37}$/;
-const [SHORTEST_ID, LONGEST_ID] = [31, 37];
+const CONVEX_ID_PATTERN = /^[0-9a-z]{31,37}$/;
+const [MIN_ID_LENGTH, MAX_ID_LENGTH] = [31, 37];
 
 export class LineChecker {
   private readonly digest = new MultisetDigest();
   private readonly scanner = new DocumentScanner();
-  private readonly fingerprint = new Fingerprint();
+  private readonly fingerprint = new IdFingerprint();
   private ids = new Uint32Array(2 * 4_096);
 
-  check(block: Block): BlockResult {
+  check(block: LineBlock): BlockResult {
     const { digest, scanner, fingerprint } = this;
     const { buffer } = block;
     const kinds = new Map<string, LineProblem[]>();
     const problem = (line: number, what: string, kind: string): void => {
       const same = kinds.get(kind);
       if (same === undefined) kinds.set(kind, [{ line, what, kind, more: 0 }]);
-      else if (same.length < LISTED) same.push({ line, what, kind, more: 0 });
-      else same[LISTED - 1].more++;
+      else if (same.length < MAX_LISTED_PER_KIND) same.push({ line, what, kind, more: 0 });
+      else same[MAX_LISTED_PER_KIND - 1].more++;
     };
     let ids = 0;
-    const lines = linesOf(block, (start, end, line) => {
+    const lines = forEachLineInBlock(block, (start, end, line) => {
       digest.add(buffer.subarray(start, end));
       if (!scanner.scan(buffer, start, end))
         return problem(line, `${scanner.problem} (column ${scanner.column})`, scanner.problem);
@@ -64,17 +64,18 @@ export class LineChecker {
           "no _id",
         );
       else {
-        if (2 * ids === this.ids.length) this.ids = grown(this.ids);
-        fingerprint.of(buffer, idStart, idEnd);
+        if (2 * ids === this.ids.length) this.ids = doubleCapacity(this.ids);
+        fingerprint.compute(buffer, idStart, idEnd);
         this.ids[2 * ids] = fingerprint.high;
         this.ids[2 * ids++ + 1] = fingerprint.low;
         const length = idEnd - idStart;
-        if (length < SHORTEST_ID || length > LONGEST_ID) {
+        if (length < MIN_ID_LENGTH || length > MAX_ID_LENGTH) {
           const id = buffer.toString("utf8", idStart, idEnd);
-          if (!ID.test(id)) problem(line, `its _id ${JSON.stringify(id.slice(0, 50))} is not a Convex id`, "no id");
+          if (!CONVEX_ID_PATTERN.test(id))
+            problem(line, `its _id ${JSON.stringify(id.slice(0, 50))} is not a Convex id`, "no id");
         }
       }
-      if (creationTime !== "float") problem(line, CREATION_TIME[creationTime], creationTime);
+      if (creationTime !== "float") problem(line, CREATION_TIME_PROBLEMS[creationTime], creationTime);
     });
     return { lines, ids: this.ids.slice(0, 2 * ids), problems: [...kinds.values()].flat() };
   }
@@ -84,13 +85,13 @@ export class LineChecker {
   }
 }
 
-function grown(ids: Uint32Array<ArrayBuffer>): Uint32Array<ArrayBuffer> {
+function doubleCapacity(ids: Uint32Array<ArrayBuffer>): Uint32Array<ArrayBuffer> {
   const larger = new Uint32Array(2 * ids.length);
   larger.set(ids);
   return larger;
 }
 
-const CREATION_TIME = {
+const CREATION_TIME_PROBLEMS = {
   missing: "the document has no _creationTime, so an import would give it a new one",
   int64:
     "its _creationTime has no dot, so it is an int64: a JSON tool rewrote the file, and turned other floats to int64 as well",

@@ -1,7 +1,7 @@
 /** Splits a byte stream into blocks of complete lines, without allocating an object per line. */
 
 /** Upper bound on a valid line. A Convex document is at most 1 MiB, and its JSON can be six times as large. */
-export const LONGEST_LINE_BYTES = 16 * 1024 * 1024;
+export const MAX_LINE_BYTES = 16 * 1024 * 1024;
 /** Large enough to amortize the transfer to a worker thread, and small enough that a few blocks use little memory. */
 export const BLOCK_BYTES = 768 * 1024;
 const NEWLINE = 10;
@@ -9,11 +9,11 @@ const NEWLINE = 10;
 /** Thrown when a line is too long to be a Convex document. */
 export class LineTooLong extends Error {
   constructor() {
-    super(`a line has more than ${LONGEST_LINE_BYTES} bytes`);
+    super(`a line has more than ${MAX_LINE_BYTES} bytes`);
   }
 }
 
-export interface Block {
+export interface LineBlock {
   readonly buffer: Buffer;
   /** Number of bytes in `buffer` that hold complete lines, including the final newline. */
   readonly length: number;
@@ -27,14 +27,14 @@ export interface Block {
 export async function* lineBlocks(
   chunks: AsyncIterable<Buffer>,
   buffer: (bytes: number) => Buffer,
-): AsyncGenerator<Block> {
+): AsyncGenerator<LineBlock> {
   let block = buffer(BLOCK_BYTES);
   let filled = 0;
   /** Offset just after the last newline in the current block. */
   let whole = 0;
   for await (const chunk of chunks) {
     if (filled + chunk.length + 1 > block.length) {
-      if (filled - whole > LONGEST_LINE_BYTES) throw new LineTooLong();
+      if (filled - whole > MAX_LINE_BYTES) throw new LineTooLong();
       const next = buffer(Math.max(BLOCK_BYTES, filled - whole + chunk.length + 1));
       block.copy(next, 0, whole, filled);
       const full = { buffer: block, length: whole };
@@ -51,7 +51,10 @@ export async function* lineBlocks(
 }
 
 /** Calls `onLine` for each line of a block, where `buffer[end]` is the newline. Returns the number of lines. */
-export function linesOf({ buffer, length }: Block, onLine: (start: number, end: number, line: number) => void): number {
+export function forEachLineInBlock(
+  { buffer, length }: LineBlock,
+  onLine: (start: number, end: number, line: number) => void,
+): number {
   let line = 0;
   for (let start = 0; start < length;) {
     const end = buffer.indexOf(NEWLINE, start);
@@ -62,7 +65,7 @@ export function linesOf({ buffer, length }: Block, onLine: (start: number, end: 
 }
 
 /** Calls `onLine` for each line of a stream, numbered from 1. Returns the number of lines. */
-export async function eachLine(
+export async function forEachLine(
   chunks: AsyncIterable<Buffer>,
   onLine: (buffer: Buffer, start: number, end: number, line: number) => void,
   onBlock: (bytes: number) => void = () => undefined,
@@ -75,7 +78,7 @@ export async function eachLine(
     return given;
   };
   for await (const block of lineBlocks(chunks, memory)) {
-    lines += linesOf(block, (start, end, line) => onLine(block.buffer, start, end, lines + line));
+    lines += forEachLineInBlock(block, (start, end, line) => onLine(block.buffer, start, end, lines + line));
     spare = block.buffer;
     onBlock(block.length);
   }

@@ -1,47 +1,47 @@
 /** Classifies a zip archive's members by path, according to the layout of `convex export`. */
-import type { Archive, Member } from "./archive";
+import type { Archive, ArchiveMember } from "./archive";
 import type { Problem } from "./types";
 
-export const STORAGE = "_storage";
-export const TABLES = "_tables/documents.jsonl";
-export const STORAGE_DOCUMENTS = `${STORAGE}/documents.jsonl`;
+export const STORAGE_TABLE = "_storage";
+export const TABLE_LIST_PATH = "_tables/documents.jsonl";
+export const STORAGE_DOCUMENTS_PATH = `${STORAGE_TABLE}/documents.jsonl`;
 
 export interface SnapshotMembers {
-  readonly tables: ReadonlyMap<string, Member>;
-  readonly schemas: ReadonlyMap<string, Member>;
+  readonly tables: ReadonlyMap<string, ArchiveMember>;
+  readonly schemas: ReadonlyMap<string, ArchiveMember>;
   /** _tables/documents.jsonl, which lists the tables and their numbers. */
-  readonly list: Member | undefined;
-  readonly storage: Member | undefined;
+  readonly list: ArchiveMember | undefined;
+  readonly storage: ArchiveMember | undefined;
   /** Stored files, keyed by the id in their path. The file extension is only the export's guess, and is ignored. */
-  readonly files: ReadonlyMap<string, Member>;
+  readonly files: ReadonlyMap<string, ArchiveMember>;
   /** The export's README.md. Its integrity is checked, but not its text. */
-  readonly notes: readonly Member[];
+  readonly notes: readonly ArchiveMember[];
   readonly problems: readonly Problem[];
 }
 
 /** Matches a table's documents or schema file, with any name that Convex allows for a user table. */
-const TABLE_FILE = /^([A-Za-z][A-Za-z0-9_]{0,63})\/(documents|generated_schema)\.jsonl$/;
-const STORED_FILE = /^_storage\/([^/.]+)(?:\.[^/]+)?$/;
+const TABLE_FILE_PATTERN = /^([A-Za-z][A-Za-z0-9_]{0,63})\/(documents|generated_schema)\.jsonl$/;
+const STORED_FILE_PATTERN = /^_storage\/([^/.]+)(?:\.[^/]+)?$/;
 
 /**
  * Groups an archive's members into tables, schemas and stored files, and reports missing, extra and duplicate members.
  */
-export function snapshotMembers({ members }: Archive): SnapshotMembers {
-  const tables = new Map<string, Member>();
-  const schemas = new Map<string, Member>();
-  const files = new Map<string, Member>();
-  const notes: Member[] = [];
+export function classifyMembers({ members }: Archive): SnapshotMembers {
+  const tables = new Map<string, ArchiveMember>();
+  const schemas = new Map<string, ArchiveMember>();
+  const files = new Map<string, ArchiveMember>();
+  const notes: ArchiveMember[] = [];
   const problems: Problem[] = [];
-  let list: Member | undefined;
-  let storage: Member | undefined;
+  let list: ArchiveMember | undefined;
+  let storage: ArchiveMember | undefined;
   for (const member of members) {
     const { name } = member;
-    const table = TABLE_FILE.exec(name);
-    const [, file] = STORED_FILE.exec(name) ?? [];
+    const table = TABLE_FILE_PATTERN.exec(name);
+    const [, file] = STORED_FILE_PATTERN.exec(name) ?? [];
     if (name.endsWith("/") && member.bytes === 0) continue; // A directory entry, which zip tools add.
     if (name === "README.md") notes.push(member);
-    else if (name === TABLES) list = member;
-    else if (name === STORAGE_DOCUMENTS) storage = member;
+    else if (name === TABLE_LIST_PATH) list = member;
+    else if (name === STORAGE_DOCUMENTS_PATH) storage = member;
     else if (table) (table[2] === "documents" ? tables : schemas).set(table[1], member);
     else if (file !== undefined) {
       if (files.has(file))

@@ -9,10 +9,10 @@
 import { groupBy } from "../../command/collections";
 
 /** Limit on tracked fields, which bounds memory when field names are themselves data. */
-const MOST_FIELDS = 3_000;
-const SLOTS = 8_192;
+const MAX_TRACKED_FIELDS = 3_000;
+const HASH_TABLE_SLOTS = 8_192;
 
-export interface FieldNumbers {
+export interface FieldNumberCounts {
   /** Path of the field, such as "price" or "levels[].size". */
   readonly field: string;
   readonly int64: number;
@@ -25,21 +25,26 @@ export interface FieldNumbers {
  * Returns whether a field has int64s and fractional floats but no integral float, which indicates a rewrite by a JSON
  * tool.
  */
-export const looksTouched = ({ int64, wholeFloats, brokenFloats }: FieldNumbers): boolean =>
+export const isRewrittenByJsonTool = ({ int64, wholeFloats, brokenFloats }: FieldNumberCounts): boolean =>
   int64 > 0 && brokenFloats > 0 && wholeFloats === 0;
 
 /** Merges the per-field counts of several checkers. */
-export function summed(counts: readonly (readonly FieldNumbers[])[]): FieldNumbers[] {
+export function mergeFieldCounts(counts: readonly (readonly FieldNumberCounts[])[]): FieldNumberCounts[] {
   return [...groupBy(counts.flat(), ({ field }) => field)].map(([field, parts]) => {
-    const sum = (kind: Exclude<keyof FieldNumbers, "field">): number => parts.reduce((n, part) => n + part[kind], 0);
+    const sum = (kind: Exclude<keyof FieldNumberCounts, "field">): number =>
+      parts.reduce((n, part) => n + part[kind], 0);
     return { field, int64: sum("int64"), wholeFloats: sum("wholeFloats"), brokenFloats: sum("brokenFloats") };
   });
 }
 
-export class NumberKinds {
-  private readonly hashes = new Int32Array(SLOTS);
-  private readonly used = new Uint8Array(SLOTS);
-  private readonly counts = [new Float64Array(SLOTS), new Float64Array(SLOTS), new Float64Array(SLOTS)] as const;
+export class NumberKindCounter {
+  private readonly hashes = new Int32Array(HASH_TABLE_SLOTS);
+  private readonly used = new Uint8Array(HASH_TABLE_SLOTS);
+  private readonly counts = [
+    new Float64Array(HASH_TABLE_SLOTS),
+    new Float64Array(HASH_TABLE_SLOTS),
+    new Float64Array(HASH_TABLE_SLOTS),
+  ] as const;
   private readonly names = new Map<number, string>();
 
   /**
@@ -48,16 +53,16 @@ export class NumberKinds {
    * @param at offset of the number, in the line that starts at `lineStart`
    */
   int64(path: number, bytes: Uint8Array, lineStart: number, at: number): void {
-    const slot = this.slot(path, bytes, lineStart, at);
+    const slot = this.findOrAddSlot(path, bytes, lineStart, at);
     if (slot !== -1) this.counts[0][slot]++;
   }
 
-  float(path: number, whole: boolean, bytes: Uint8Array, lineStart: number, at: number): void {
-    const slot = this.slot(path, bytes, lineStart, at);
+  countFloat(path: number, whole: boolean, bytes: Uint8Array, lineStart: number, at: number): void {
+    const slot = this.findOrAddSlot(path, bytes, lineStart, at);
     if (slot !== -1) this.counts[whole ? 1 : 2][slot]++;
   }
 
-  all(): FieldNumbers[] {
+  all(): FieldNumberCounts[] {
     return [...this.names].map(([slot, field]) => ({
       field,
       int64: this.counts[0][slot],
@@ -66,25 +71,25 @@ export class NumberKinds {
     }));
   }
 
-  private slot(path: number, bytes: Uint8Array, lineStart: number, at: number): number {
-    let slot = path & (SLOTS - 1);
+  private findOrAddSlot(path: number, bytes: Uint8Array, lineStart: number, at: number): number {
+    let slot = path & (HASH_TABLE_SLOTS - 1);
     while (this.used[slot] === 1) {
       if (this.hashes[slot] === path) return slot;
-      slot = (slot + 1) & (SLOTS - 1);
+      slot = (slot + 1) & (HASH_TABLE_SLOTS - 1);
     }
-    if (this.names.size === MOST_FIELDS) return -1;
+    if (this.names.size === MAX_TRACKED_FIELDS) return -1;
     this.used[slot] = 1;
     this.hashes[slot] = path;
     this.names.set(
       slot,
-      fieldAt(Buffer.from(bytes.buffer, bytes.byteOffset + lineStart, at - lineStart).toString("utf8")),
+      fieldPathAfterPrefix(Buffer.from(bytes.buffer, bytes.byteOffset + lineStart, at - lineStart).toString("utf8")),
     );
     return slot;
   }
 }
 
 /** Returns the field path of the value that follows a valid JSON prefix of a document. */
-function fieldAt(beginning: string): string {
+function fieldPathAfterPrefix(beginning: string): string {
   const path: string[] = [];
   let key = "";
   let expectsKey = false;

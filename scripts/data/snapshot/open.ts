@@ -1,8 +1,8 @@
 /** Opens a snapshot for reading: its documents by table, its stored files. */
-import { openArchive, type Archive, type Member } from "./archive";
-import { contents } from "./contents";
-import { lineBlocks, linesOf } from "./lines";
-import { snapshotMembers, STORAGE } from "./members";
+import { openArchive, type Archive, type ArchiveMember } from "./archive";
+import { readMemberContents } from "./contents";
+import { lineBlocks, forEachLineInBlock } from "./lines";
+import { classifyMembers, STORAGE_TABLE } from "./members";
 import { DocumentScanner } from "./scanner";
 import { SnapshotError, type Snapshot, type SnapshotDocument } from "./types";
 
@@ -10,9 +10,9 @@ import { SnapshotError, type Snapshot, type SnapshotDocument } from "./types";
 export interface OpenedSnapshot extends Snapshot {
   readonly archive: Archive;
   /** Returns the documents.jsonl member of a table, or of "_storage". */
-  member(table: string): Member | undefined;
+  member(table: string): ArchiveMember | undefined;
   /** The member that holds a stored file. */
-  fileMember(id: string): Member | undefined;
+  fileMember(id: string): ArchiveMember | undefined;
 }
 
 /**
@@ -21,14 +21,14 @@ export interface OpenedSnapshot extends Snapshot {
  */
 export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
   const archive = await openArchive(path);
-  const members = snapshotMembers(archive);
+  const members = classifyMembers(archive);
   const [first] = [...archive.problems, ...members.problems];
   if (first !== undefined) {
     await archive.close();
     throw new SnapshotError(path, { ...first, fix: `${first.fix}. To list all problems: gvfx data validate ${path}` });
   }
-  const member = (table: string): Member | undefined =>
-    table === STORAGE ? members.storage : members.tables.get(table);
+  const member = (table: string): ArchiveMember | undefined =>
+    table === STORAGE_TABLE ? members.storage : members.tables.get(table);
   return {
     path,
     archive,
@@ -38,18 +38,18 @@ export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
     tableBytes: (table) => member(table)?.bytes ?? 0,
     member,
     fileMember: (id) => members.files.get(id),
-    documents: (table) => documentsOf(archive, member(table)),
+    documents: (table) => readDocuments(archive, member(table)),
     close: () => archive.close(),
   };
 }
 
-async function* documentsOf(archive: Archive, member: Member | undefined): AsyncGenerator<SnapshotDocument> {
+async function* readDocuments(archive: Archive, member: ArchiveMember | undefined): AsyncGenerator<SnapshotDocument> {
   if (member === undefined) return;
   const scanner = new DocumentScanner();
   let lines = 0;
-  for await (const block of lineBlocks(contents(archive, member), (bytes) => Buffer.allocUnsafeSlow(bytes))) {
+  for await (const block of lineBlocks(readMemberContents(archive, member), (bytes) => Buffer.allocUnsafeSlow(bytes))) {
     const documents: SnapshotDocument[] = [];
-    lines += linesOf(block, (start, end, line) => {
+    lines += forEachLineInBlock(block, (start, end, line) => {
       const sound = scanner.scan(block.buffer, start, end);
       if (!sound || scanner.idStart === -1)
         throw new SnapshotError(archive.path, {

@@ -2,9 +2,9 @@
 import type { Problem } from "./types";
 
 /** Problems listed per kind and zip member: enough to show a pattern, and few enough to read. */
-export const LISTED = 10;
+export const MAX_LISTED_PER_KIND = 10;
 
-export class Problems {
+export class ProblemCollector {
   private readonly listed: { -readonly [K in keyof Problem]: Problem[K] }[] = [];
   private readonly kinds = new Map<string, { count: number; last: { more?: number } }>();
 
@@ -16,7 +16,7 @@ export class Problems {
   add(member: string, problem: Problem, kind: string = problem.what): void {
     const key = `${member}\0${kind}`;
     const known = this.kinds.get(key);
-    if (known && known.count >= LISTED) {
+    if (known && known.count >= MAX_LISTED_PER_KIND) {
       known.last.more = (known.last.more ?? 0) + 1 + (problem.more ?? 0);
       return;
     }

@@ -4,7 +4,7 @@
  * int64) from 1.0 (a float), and is too slow for gigabytes.
  */
 import { isUtf8 } from "node:buffer";
-import { NumberKinds } from "./number-kinds";
+import { NumberKindCounter } from "./number-kinds";
 import { specialValueProblem } from "./special-values";
 
 const QUOTE = 0x22;
@@ -15,7 +15,7 @@ const [SPACE, TAB, RETURN, NEWLINE, DOLLAR, UNDERSCORE] = [0x20, 0x09, 0x0d, 0x0
 const [LOWER_E, UPPER_E, LOWER_U] = [0x65, 0x45, 0x75];
 
 /** Maximum nesting depth of serde_json, the parser that Convex's import uses. */
-const DEEPEST = 127;
+const MAX_NESTING_DEPTH = 127;
 const OBJECT = 1;
 const ARRAY = 2;
 
@@ -23,18 +23,20 @@ const ARRAY = 2;
  * Lookup table of the bytes that need no escape in a JSON string: all except control characters, the quote and the
  * backslash.
  */
-const PLAIN = Uint8Array.from({ length: 256 }, (_, byte) =>
+const IS_PLAIN_STRING_BYTE = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte >= 0x20 && byte !== QUOTE && byte !== BACKSLASH),
 );
-const ESCAPED = Uint8Array.from({ length: 256 }, (_, byte) => Number('"\\/bfnrt'.includes(String.fromCharCode(byte))));
-const HEX = Uint8Array.from({ length: 256 }, (_, byte) =>
+const IS_SIMPLE_ESCAPE = Uint8Array.from({ length: 256 }, (_, byte) =>
+  Number('"\\/bfnrt'.includes(String.fromCharCode(byte))),
+);
+const HEX_DIGIT_VALUES = Uint8Array.from({ length: 256 }, (_, byte) =>
   /^[0-9a-f]$/i.test(String.fromCharCode(byte)) ? parseInt(String.fromCharCode(byte), 16) : 255,
 );
 const LITERALS = [Buffer.from("true"), Buffer.from("false"), Buffer.from("null")];
-const ID = Buffer.from("_id");
-const CREATION_TIME = Buffer.from("_creationTime");
+const ID_FIELD = Buffer.from("_id");
+const CREATION_TIME_FIELD = Buffer.from("_creationTime");
 
-const [FNV_BASE, FNV_PRIME, IN_ARRAY] = [0x811c9dc5 | 0, 0x01000193, 0x5bd1e995];
+const [FNV_BASE, FNV_PRIME, ARRAY_PATH_SALT] = [0x811c9dc5 | 0, 0x01000193, 0x5bd1e995];
 
 /**
  * The type of a numeric field. In `convex export`, a float always has a decimal point or an exponent, and an int64 has
@@ -51,26 +53,26 @@ export class DocumentScanner {
   problem = "";
   /** Column of the error, starting at 1. */
   column = 0;
-  readonly numbers = new NumberKinds();
+  readonly numbers = new NumberKindCounter();
 
-  private readonly kinds = new Uint8Array(DEEPEST + 2);
-  private readonly paths = new Int32Array(DEEPEST + 2);
+  private readonly kinds = new Uint8Array(MAX_NESTING_DEPTH + 2);
+  private readonly paths = new Int32Array(MAX_NESTING_DEPTH + 2);
   private bytes: Uint8Array = LITERALS[0];
   private at = 0;
-  private foreign = false;
+  private hasNonAscii = false;
 
   /**
    * Scans one line, and returns whether it is a valid document.
    * @param bytes must have a newline at `end`
    */
   scan(bytes: Buffer, start: number, end: number): boolean {
-    [this.bytes, this.at, this.foreign, this.problem] = [bytes, start, false, ""];
+    [this.bytes, this.at, this.hasNonAscii, this.problem] = [bytes, start, false, ""];
     [this.idStart, this.idEnd, this.creationTime] = [-1, -1, "missing"];
-    if (!this.document(start, end)) {
+    if (!this.scanDocument(start, end)) {
       this.column = this.at - start + 1;
       return false;
     }
-    if (this.foreign && !isUtf8(bytes.subarray(start, end))) return this.fail("it is not UTF-8 text", start);
+    if (this.hasNonAscii && !isUtf8(bytes.subarray(start, end))) return this.fail("it is not UTF-8 text", start);
     return true;
   }
 
@@ -80,11 +82,11 @@ export class DocumentScanner {
     return false;
   }
 
-  private document(start: number, end: number): boolean {
+  private scanDocument(start: number, end: number): boolean {
     const { bytes, kinds, paths } = this;
     let depth = 0;
     let path: number = FNV_BASE;
-    this.space();
+    this.skipWhitespace();
     if (bytes[this.at] !== OPEN_OBJECT)
       return this.fail(this.at >= end ? "the line is empty" : "it is not a JSON object");
     this.at++;
@@ -93,15 +95,15 @@ export class DocumentScanner {
     let first = true;
     for (;;) {
       // Each iteration starts inside an object or array, before its next member or its closing bracket.
-      this.space();
+      this.skipWhitespace();
       let byte = bytes[this.at];
       const object = kinds[depth] === OBJECT;
       if (byte === (object ? CLOSE_OBJECT : CLOSE_ARRAY)) {
-        // afterValue has already rejected a trailing comma.
+        // scanSeparator has already rejected a trailing comma.
         this.at++;
         if (depth === 0) break;
         depth--;
-        if (!this.afterValue(kinds[depth])) return false;
+        if (!this.scanSeparator(kinds[depth])) return false;
         first = false;
         continue;
       }
@@ -111,20 +113,22 @@ export class DocumentScanner {
           return this.fail(
             this.at >= end
               ? "the line ends inside of the object"
-              : `a field's name in quotes is expected, not ${shown(byte)}`,
+              : `a field's name in quotes is expected, not ${describeByte(byte)}`,
           );
-        if (!this.string()) return false;
+        if (!this.scanString()) return false;
         const keyEnd = this.at - 1;
         let hash = paths[depth];
         for (let i = keyStart; i < keyEnd; i++) hash = Math.imul(hash ^ bytes[i], FNV_PRIME);
         path = Math.imul(hash ^ 0xff, FNV_PRIME);
-        this.space();
+        this.skipWhitespace();
         if (bytes[this.at] !== COLON)
           return this.fail(
-            this.at >= end ? "the line ends inside of the object" : `a colon is expected, not ${shown(bytes[this.at])}`,
+            this.at >= end
+              ? "the line ends inside of the object"
+              : `a colon is expected, not ${describeByte(bytes[this.at])}`,
           );
         this.at++;
-        this.space();
+        this.skipWhitespace();
         byte = bytes[this.at];
         if (bytes[keyStart] === DOLLAR && keyEnd > keyStart) {
           const problem = first
@@ -132,23 +136,23 @@ export class DocumentScanner {
             : "a field's name begins with $, which is reserved for Convex's own notation";
           if (problem !== undefined) return this.fail(problem, keyStart);
         } else if (depth === 0 && bytes[keyStart] === UNDERSCORE) {
-          if (same(bytes, keyStart, keyEnd, ID)) {
+          if (bytesEqual(bytes, keyStart, keyEnd, ID_FIELD)) {
             if (this.idStart !== -1) return this.fail("it has two fields _id", keyStart);
             if (byte !== QUOTE) return this.fail("its _id is not a string");
             this.idStart = this.at + 1;
-            if (!this.string()) return false;
+            if (!this.scanString()) return false;
             this.idEnd = this.at - 1;
-            if (!this.afterValue(OBJECT)) return false;
+            if (!this.scanSeparator(OBJECT)) return false;
             first = false;
             continue;
           }
-          if (same(bytes, keyStart, keyEnd, CREATION_TIME)) {
+          if (bytesEqual(bytes, keyStart, keyEnd, CREATION_TIME_FIELD)) {
             if (this.creationTime !== "missing") return this.fail("it has two fields _creationTime", keyStart);
             if (byte === MINUS || (byte >= ZERO && byte <= NINE)) {
-              const kind = this.number(path, start);
+              const kind = this.scanNumber(path, start);
               if (kind === undefined) return false;
               this.creationTime = kind;
-              if (!this.afterValue(OBJECT)) return false;
+              if (!this.scanSeparator(OBJECT)) return false;
               first = false;
               continue;
             }
@@ -156,35 +160,36 @@ export class DocumentScanner {
           }
         }
       } else {
-        path = Math.imul(paths[depth] ^ IN_ARRAY, FNV_PRIME);
+        path = Math.imul(paths[depth] ^ ARRAY_PATH_SALT, FNV_PRIME);
       }
       first = false;
       if (byte === QUOTE) {
-        if (!this.string()) return false;
+        if (!this.scanString()) return false;
       } else if (byte === MINUS || (byte >= ZERO && byte <= NINE)) {
-        if (this.number(path, start) === undefined) return false;
+        if (this.scanNumber(path, start) === undefined) return false;
       } else if (byte === OPEN_OBJECT || byte === OPEN_ARRAY) {
-        if (depth === DEEPEST) return this.fail(`it is nested deeper than ${DEEPEST} levels, which the import refuses`);
+        if (depth === MAX_NESTING_DEPTH)
+          return this.fail(`it is nested deeper than ${MAX_NESTING_DEPTH} levels, which the import refuses`);
         kinds[++depth] = byte === OPEN_OBJECT ? OBJECT : ARRAY;
         paths[depth] = path;
         this.at++;
         first = true;
         continue;
       } else {
-        const literal = LITERALS.find((word) => same(bytes, this.at, this.at + word.length, word));
+        const literal = LITERALS.find((word) => bytesEqual(bytes, this.at, this.at + word.length, word));
         if (literal === undefined)
           return this.fail(
-            this.at >= end ? "the line ends inside of the object" : `a value is expected, not ${shown(byte)}`,
+            this.at >= end ? "the line ends inside of the object" : `a value is expected, not ${describeByte(byte)}`,
           );
         this.at += literal.length;
       }
-      if (!this.afterValue(kinds[depth])) return false;
+      if (!this.scanSeparator(kinds[depth])) return false;
     }
-    this.space();
+    this.skipWhitespace();
     return this.at >= end || this.fail("text follows the object");
   }
 
-  private space(): void {
+  private skipWhitespace(): void {
     const { bytes } = this;
     let { at } = this;
     for (let byte = bytes[at]; byte === SPACE || byte === TAB || byte === RETURN; byte = bytes[at]) at++;
@@ -192,13 +197,13 @@ export class DocumentScanner {
   }
 
   /** Checks what follows a value. Consumes a comma, but leaves a closing bracket unread. */
-  private afterValue(kind: number): boolean {
-    this.space();
+  private scanSeparator(kind: number): boolean {
+    this.skipWhitespace();
     const { bytes } = this;
     const close = kind === OBJECT ? CLOSE_OBJECT : CLOSE_ARRAY;
     if (bytes[this.at] === COMMA) {
       this.at++;
-      this.space();
+      this.skipWhitespace();
       return bytes[this.at] !== close || this.fail("the object or list has a trailing comma");
     }
     return (
@@ -206,19 +211,19 @@ export class DocumentScanner {
       this.fail(
         bytes[this.at] === NEWLINE
           ? "the line ends inside of the object"
-          : `a comma or the end of the ${kind === OBJECT ? "object" : "list"} is expected, not ${shown(bytes[this.at])}`,
+          : `a comma or the end of the ${kind === OBJECT ? "object" : "list"} is expected, not ${describeByte(bytes[this.at])}`,
       )
     );
   }
 
   /** Consumes and validates a JSON string, including both quotes. */
-  private string(): boolean {
+  private scanString(): boolean {
     const { bytes } = this;
     let at = this.at + 1;
     let high = 0;
     for (;;) {
       let byte = bytes[at];
-      while (PLAIN[byte] === 1) {
+      while (IS_PLAIN_STRING_BYTE[byte] === 1) {
         high |= byte;
         byte = bytes[++at];
       }
@@ -229,9 +234,9 @@ export class DocumentScanner {
           at,
         );
       byte = bytes[at + 1];
-      if (ESCAPED[byte] === 1) at += 2;
+      if (IS_SIMPLE_ESCAPE[byte] === 1) at += 2;
       else if (byte === LOWER_U) {
-        const unit = this.unit(at + 2);
+        const unit = this.parseCodeUnit(at + 2);
         if (unit === -1) return this.fail("a \\u in a string is not followed by four hexadecimal digits", at);
         at += 6;
         if (unit >= 0xdc00 && unit <= 0xdfff)
@@ -240,7 +245,7 @@ export class DocumentScanner {
             at - 6,
           );
         if (unit >= 0xd800 && unit <= 0xdbff) {
-          const second = bytes[at] === BACKSLASH && bytes[at + 1] === LOWER_U ? this.unit(at + 2) : -1;
+          const second = bytes[at] === BACKSLASH && bytes[at + 1] === LOWER_U ? this.parseCodeUnit(at + 2) : -1;
           if (second < 0xdc00 || second > 0xdfff)
             return this.fail(
               "a string has the first half of a surrogate pair alone, which no string of Convex has",
@@ -250,14 +255,19 @@ export class DocumentScanner {
         }
       } else return this.fail("a string contains an invalid escape sequence", at);
     }
-    if (high >= 0x80) this.foreign = true;
+    if (high >= 0x80) this.hasNonAscii = true;
     this.at = at + 1;
     return true;
   }
 
-  private unit(at: number): number {
+  private parseCodeUnit(at: number): number {
     const { bytes } = this;
-    const [a, b, c, d] = [HEX[bytes[at]], HEX[bytes[at + 1]], HEX[bytes[at + 2]], HEX[bytes[at + 3]]];
+    const [a, b, c, d] = [
+      HEX_DIGIT_VALUES[bytes[at]],
+      HEX_DIGIT_VALUES[bytes[at + 1]],
+      HEX_DIGIT_VALUES[bytes[at + 2]],
+      HEX_DIGIT_VALUES[bytes[at + 3]],
+    ];
     return (a | b | c | d) > 15 ? -1 : (a << 12) | (b << 8) | (c << 4) | d;
   }
 
@@ -265,7 +275,7 @@ export class DocumentScanner {
    * Consumes a number, counts it, and returns its type. Returns undefined if it is malformed or not in an export's
    * notation.
    */
-  private number(path: number, lineStart: number): "int64" | "float" | undefined {
+  private scanNumber(path: number, lineStart: number): "int64" | "float" | undefined {
     const { bytes } = this;
     const start = this.at;
     let at = start;
@@ -303,12 +313,12 @@ export class DocumentScanner {
       whole = true;
     } else if (length > 308) return bad("a number is larger than any float");
     this.at = at;
-    this.numbers.float(path, whole, bytes, lineStart, start);
+    this.numbers.countFloat(path, whole, bytes, lineStart, start);
     return "float";
   }
 }
 
-function same(bytes: Uint8Array, start: number, end: number, word: Uint8Array): boolean {
+function bytesEqual(bytes: Uint8Array, start: number, end: number, word: Uint8Array): boolean {
   if (end - start !== word.length) return false;
   for (let i = 0; i < word.length; i++) if (bytes[start + i] !== word[i]) return false;
   return true;
@@ -320,7 +330,7 @@ function fitsInt64(bytes: Uint8Array, start: number, end: number): boolean {
   return BigInt.asIntN(64, value) === value;
 }
 
-const shown = (byte: number): string =>
+const describeByte = (byte: number): string =>
   byte > 0x20 && byte < 0x7f
     ? JSON.stringify(String.fromCharCode(byte))
     : `the byte 0x${byte.toString(16).padStart(2, "0")}`;

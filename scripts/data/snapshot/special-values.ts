@@ -3,7 +3,7 @@
 const QUOTE = 0x22;
 const [SPACE, CLOSE_OBJECT] = [0x20, 0x7d];
 /** Byte length of an encoded int64 or float64. Both are little-endian. */
-const EIGHT = 8;
+const ENCODED_NUMBER_BYTES = 8;
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
 /**
@@ -30,7 +30,8 @@ export function specialValueProblem(
   if (!BASE64.test(base64)) return `the value of ${name} is not base64`;
   if (name === "$bytes") return undefined;
   const decoded = Buffer.from(base64, "base64");
-  if (decoded.length !== EIGHT) return `the value of ${name} has ${decoded.length} bytes, and must have ${EIGHT}`;
+  if (decoded.length !== ENCODED_NUMBER_BYTES)
+    return `the value of ${name} has ${decoded.length} bytes, and must have ${ENCODED_NUMBER_BYTES}`;
   const float = name === "$float" ? decoded.readDoubleLE() : NaN;
   return Number.isFinite(float) && float !== 0
     ? `the float ${float} is written as $float, which Convex writes and reads for NaN and the infinities only`

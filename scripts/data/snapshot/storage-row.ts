@@ -16,7 +16,7 @@ export interface StorageRow {
  * Parses a row of _storage. Returns the row, or a string that says why it is invalid.
  * @param text a line of valid JSON
  */
-export function storageRow(text: string): StorageRow | string {
+export function parseStorageRow(text: string): StorageRow | string {
   const row = JSON.parse(text) as Record<string, unknown>;
   const { _id: id, _creationTime: creationTime, sha256, size, contentType, internalId } = row;
   if (typeof id !== "string") return "it has no _id";

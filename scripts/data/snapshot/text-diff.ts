@@ -1,9 +1,9 @@
 /** Formats a snapshot diff for the terminal. */
-import { columns } from "../convex/text";
+import { formatCountTable } from "../convex/text";
 import { formatCount } from "../../command/format";
 import type { TableDiff } from "./types";
 
-export function textDiff(diffs: readonly TableDiff[], first: string, second: string): string {
+export function formatSnapshotDiff(diffs: readonly TableDiff[], first: string, second: string): string {
   const different = diffs.filter(({ added, removed, changed }) => added + removed + changed > 0);
   if (different.length === 0)
     return `${first} and ${second} have the same: ${formatCount(diffs.length)} tables, every document and file byte for byte.`;
@@ -21,7 +21,7 @@ export function textDiff(diffs: readonly TableDiff[], first: string, second: str
   );
   return [
     `From ${first} to ${second}:`,
-    columns(rows),
+    formatCountTable(rows),
     "For example:",
     ...samples,
     `${formatCount(diffs.length - different.length)} other tables are the same.`,

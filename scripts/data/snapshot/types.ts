@@ -101,7 +101,7 @@ export class SnapshotError extends Error {
     readonly path: string,
     readonly problem: Problem,
     /** True if the file was read and is corrupt; false if it could not be read. */
-    readonly found: boolean = true,
+    readonly isCorrupt: boolean = true,
   ) {
     super(`${path}: ${problem.place}: ${problem.what}. ${problem.fix}`);
   }

@@ -1,15 +1,15 @@
 /** Detects duplicate `_id`s within and across tables: first by fingerprint, then confirmed with the real ids. */
-import type { Member } from "./archive";
-import { contents } from "./contents";
-import { Fingerprint, IdTable } from "./id-table";
-import { eachLine } from "./lines";
+import type { ArchiveMember } from "./archive";
+import { readMemberContents } from "./contents";
+import { IdFingerprint, IdTable } from "./id-table";
+import { forEachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
-import { damageNamed, type Reading } from "./validate-documents";
+import { readRecordingDamage, type ValidationContext } from "./validate-documents";
 
 /** Limit on the suspected duplicates that are confirmed individually. With more, the snapshot is corrupt anyway. */
-const MOST_SUSPECTS = 10_000;
+const MAX_SUSPECTED_DUPLICATES = 10_000;
 
-export class UniqueIds {
+export class DuplicateIdDetector {
   private readonly suspects = new Set<string>();
   private unlisted = 0;
 
@@ -17,7 +17,7 @@ export class UniqueIds {
 
   add(high: number, low: number): void {
     if (this.table.add(high, low) !== "again") return;
-    if (this.suspects.size < MOST_SUSPECTS) this.suspects.add(`${high}-${low}`);
+    if (this.suspects.size < MAX_SUSPECTED_DUPLICATES) this.suspects.add(`${high}-${low}`);
     else this.unlisted++;
   }
 
@@ -25,11 +25,11 @@ export class UniqueIds {
    * Rereads the data for ids that did not fit in memory during the first pass, then reports every duplicate id.
    * @param members every documents.jsonl whose ids were added
    */
-  async settle(reading: Reading, members: readonly Member[]): Promise<void> {
-    while (this.table.nextPart()) await this.each(reading, members, ({ high, low }) => this.add(high, low));
+  async reportDuplicates(reading: ValidationContext, members: readonly ArchiveMember[]): Promise<void> {
+    while (this.table.nextPartition()) await this.forEachId(reading, members, ({ high, low }) => this.add(high, low));
     if (this.suspects.size === 0) return;
     const places = new Map<string, string>();
-    await this.each(reading, members, ({ high, low }, id, place, member) => {
+    await this.forEachId(reading, members, ({ high, low }, id, place, member) => {
       if (!this.suspects.has(`${high}-${low}`)) return;
       const first = places.get(id());
       if (first === undefined) places.set(id(), place());
@@ -52,20 +52,20 @@ export class UniqueIds {
       });
   }
 
-  private async each(
-    reading: Reading,
-    members: readonly Member[],
-    onId: (fingerprint: Fingerprint, id: () => string, place: () => string, member: Member) => void,
+  private async forEachId(
+    reading: ValidationContext,
+    members: readonly ArchiveMember[],
+    onId: (fingerprint: IdFingerprint, id: () => string, place: () => string, member: ArchiveMember) => void,
   ): Promise<void> {
-    const fingerprint = new Fingerprint();
+    const fingerprint = new IdFingerprint();
     for (const member of members) {
       const scanner = new DocumentScanner();
-      await damageNamed(reading, member, () =>
-        eachLine(contents(reading.archive, member, reading.signal), (window, start, end, line) => {
+      await readRecordingDamage(reading, member, () =>
+        forEachLine(readMemberContents(reading.archive, member, reading.signal), (window, start, end, line) => {
           if (!scanner.scan(window, start, end) || scanner.idStart === -1) return;
           const { idStart, idEnd } = scanner;
           onId(
-            fingerprint.of(window, idStart, idEnd),
+            fingerprint.compute(window, idStart, idEnd),
             () => window.toString("latin1", idStart, idEnd),
             () => `${member.name} line ${line}`,
             member,

@@ -1,36 +1,37 @@
 /** Validates a documents.jsonl: each line's syntax, `_id`, `_creationTime` and number types. */
-import type { Archive, Member } from "./archive";
-import type { Checkers } from "./checkers";
-import { contents } from "./contents";
+import type { Archive, ArchiveMember } from "./archive";
+import type { BlockChecker } from "./checkers";
+import { readMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import type { BlockResult } from "./line-checker";
 import { lineBlocks, LineTooLong } from "./lines";
-import { looksTouched, summed } from "./number-kinds";
-import type { Problems } from "./problems";
+import { isRewrittenByJsonTool, mergeFieldCounts } from "./number-kinds";
+import type { ProblemCollector } from "./problems";
 import { SnapshotError } from "./types";
-import type { UniqueIds } from "./unique-ids";
+import type { DuplicateIdDetector } from "./unique-ids";
 
 /** State and options shared by all steps of a snapshot's validation. */
-export interface Reading {
+export interface ValidationContext {
   readonly archive: Archive;
-  readonly problems: Problems;
+  readonly problems: ProblemCollector;
   readonly signal: AbortSignal | undefined;
   readonly acceptMixedNumbers: boolean;
   /** Reports progress, in uncompressed bytes read. */
   readonly advance: (bytes: number) => void;
 }
 
-export const CHANGED = "Export again; a snapshot that was changed by hand or by a JSON tool must not be imported";
+export const MODIFIED_SNAPSHOT_FIX =
+  "Export again; a snapshot that was changed by hand or by a JSON tool must not be imported";
 
 /**
  * Validates a table's documents, and returns their count and digest. Returns undefined if the member could not be read
  * completely.
  */
 export async function validateDocuments(
-  reading: Reading,
-  member: Member,
-  ids: UniqueIds,
-  checkers: Checkers,
+  reading: ValidationContext,
+  member: ArchiveMember,
+  ids: DuplicateIdDetector,
+  checkers: BlockChecker,
 ): Promise<{ documents: number; digest: string } | undefined> {
   const { problems, archive, signal, acceptMixedNumbers, advance } = reading;
   let documents = 0;
@@ -39,7 +40,12 @@ export async function validateDocuments(
     for (const { line, what, kind, more } of found)
       problems.add(
         member.name,
-        { place: `${member.name} line ${documents + line}`, what, fix: CHANGED, ...(more > 0 ? { more } : {}) },
+        {
+          place: `${member.name} line ${documents + line}`,
+          what,
+          fix: MODIFIED_SNAPSHOT_FIX,
+          ...(more > 0 ? { more } : {}),
+        },
         kind,
       );
     documents += lines;
@@ -51,18 +57,18 @@ export async function validateDocuments(
     return given !== undefined && given.length >= bytes ? given : Buffer.allocUnsafeSlow(bytes);
   };
   // Consume results in block order, because line numbers continue across blocks.
-  const waiting: ReturnType<Checkers["check"]>[] = [];
+  const waiting: ReturnType<BlockChecker["check"]>[] = [];
   const take = async (): Promise<void> => {
     const { result, buffer } = await waiting.shift()!;
     spare.push(buffer);
     absorb(result);
   };
-  const read = await damageNamed(reading, member, async () => {
+  const read = await readRecordingDamage(reading, member, async () => {
     try {
-      for await (const block of lineBlocks(contents(archive, member, signal), memory)) {
+      for await (const block of lineBlocks(readMemberContents(archive, member, signal), memory)) {
         const { length } = block;
         waiting.push(checkers.check(block));
-        if (waiting.length > checkers.atOnce) await take();
+        if (waiting.length > checkers.maxPendingBlocks) await take();
         advance(length);
       }
     } finally {
@@ -76,7 +82,7 @@ export async function validateDocuments(
   for (const { sum } of totals) digest.addSum(sum);
   for (const { field, int64, brokenFloats } of acceptMixedNumbers
     ? []
-    : summed(totals.map(({ numbers }) => numbers)).filter(looksTouched)) {
+    : mergeFieldCounts(totals.map(({ numbers }) => numbers)).filter(isRewrittenByJsonTool)) {
     problems.add(member.name, {
       place: `${member.name}, field ${field}`,
       what: `${int64} of its numbers are int64 and ${brokenFloats} are floats with a fraction, but none is a whole float such as 1.0: a JSON tool has dropped the dots`,
@@ -90,9 +96,9 @@ export async function validateDocuments(
  * Runs `read` on a zip member. Corruption is recorded as a problem instead of thrown, so that validation continues with
  * the next member.
  */
-export async function damageNamed<T>(
-  { problems, signal }: Reading,
-  member: Member,
+export async function readRecordingDamage<T>(
+  { problems, signal }: ValidationContext,
+  member: ArchiveMember,
   read: () => Promise<T>,
 ): Promise<T | undefined> {
   try {
@@ -101,7 +107,7 @@ export async function damageNamed<T>(
     if (signal?.aborted) throw error;
     if (error instanceof SnapshotError) problems.add(member.name, error.problem);
     else if (error instanceof LineTooLong)
-      problems.add(member.name, { place: member.name, what: error.message, fix: CHANGED });
+      problems.add(member.name, { place: member.name, what: error.message, fix: MODIFIED_SNAPSHOT_FIX });
     else throw error;
     return undefined;
   }

@@ -1,15 +1,15 @@
 /** Validates a snapshot's table list against its table folders, and each table's generated_schema.jsonl. */
-import type { Member } from "./archive";
-import { contents } from "./contents";
-import { eachLine } from "./lines";
-import { TABLES, type SnapshotMembers } from "./members";
-import { damageNamed, type Reading } from "./validate-documents";
+import type { ArchiveMember } from "./archive";
+import { readMemberContents } from "./contents";
+import { forEachLine } from "./lines";
+import { TABLE_LIST_PATH, type SnapshotMembers } from "./members";
+import { readRecordingDamage, type ValidationContext } from "./validate-documents";
 
-export async function checkTableList(reading: Reading, { list, tables }: SnapshotMembers): Promise<void> {
+export async function checkTableList(reading: ValidationContext, { list, tables }: SnapshotMembers): Promise<void> {
   const { problems } = reading;
   if (list === undefined) {
-    problems.add(TABLES, {
-      place: TABLES,
+    problems.add(TABLE_LIST_PATH, {
+      place: TABLE_LIST_PATH,
       what: "it is missing: every snapshot lists its tables and their numbers there",
       fix: "Use a zip file that convex export wrote. Without the list, ids do not survive an import",
     });
@@ -18,21 +18,25 @@ export async function checkTableList(reading: Reading, { list, tables }: Snapsho
   const names = new Map<string, number>();
   const numbers = new Map<number, string>();
   const check = (window: Buffer, start: number, end: number, line: number): void => {
-    const place = `${TABLES} line ${line}`;
+    const place = `${TABLE_LIST_PATH} line ${line}`;
     const fix = "Export again: the list of tables was changed or damaged";
-    const row = tableRow(window.toString("utf8", start, end));
-    if (typeof row === "string") return problems.add(TABLES, { place, what: row, fix });
+    const row = parseTableListRow(window.toString("utf8", start, end));
+    if (typeof row === "string") return problems.add(TABLE_LIST_PATH, { place, what: row, fix });
     const twice = names.get(row.name);
     if (twice !== undefined)
-      problems.add(TABLES, { place, what: `the table ${row.name} is already listed, in line ${twice}`, fix });
+      problems.add(TABLE_LIST_PATH, { place, what: `the table ${row.name} is already listed, in line ${twice}`, fix });
     const holder = numbers.get(row.id);
     if (holder !== undefined && holder !== row.name)
-      problems.add(TABLES, { place, what: `the number ${row.id} of ${row.name} belongs to ${holder} already`, fix });
+      problems.add(TABLE_LIST_PATH, {
+        place,
+        what: `the number ${row.id} of ${row.name} belongs to ${holder} already`,
+        fix,
+      });
     names.set(row.name, line);
     numbers.set(row.id, row.name);
     if (!tables.has(row.name) && twice === undefined)
       problems.add(
-        TABLES,
+        TABLE_LIST_PATH,
         {
           place,
           what: `the table ${row.name} is listed, and ${row.name}/documents.jsonl is missing`,
@@ -41,8 +45,8 @@ export async function checkTableList(reading: Reading, { list, tables }: Snapsho
         "missing",
       );
   };
-  const read = await damageNamed(reading, list, () =>
-    eachLine(contents(reading.archive, list, reading.signal), check, reading.advance),
+  const read = await readRecordingDamage(reading, list, () =>
+    forEachLine(readMemberContents(reading.archive, list, reading.signal), check, reading.advance),
   );
   // If the list is corrupt, a table that seems unlisted may be in the unreadable part.
   if (read === undefined) return;
@@ -50,12 +54,12 @@ export async function checkTableList(reading: Reading, { list, tables }: Snapsho
     if (!names.has(name))
       problems.add(member.name, {
         place: member.name,
-        what: `the table ${name} is not listed in ${TABLES}`,
+        what: `the table ${name} is not listed in ${TABLE_LIST_PATH}`,
         fix: "Export again: the folder was added, or the list was changed",
       });
 }
 
-function tableRow(text: string): { name: string; id: number } | string {
+function parseTableListRow(text: string): { name: string; id: number } | string {
   try {
     const row = JSON.parse(text) as { name?: unknown; id?: unknown } | null;
     if (typeof row?.name === "string" && Number.isSafeInteger(row.id) && (row.id as number) > 0)
@@ -67,9 +71,10 @@ function tableRow(text: string): { name: string; id: number } | string {
 }
 
 /** Checks only the size and CRC-32 of a zip member whose content an import ignores. */
-export async function checkBytes(reading: Reading, member: Member): Promise<void> {
-  await damageNamed(reading, member, async () => {
-    for await (const chunk of contents(reading.archive, member, reading.signal)) reading.advance(chunk.length);
+export async function checkMemberIntegrity(reading: ValidationContext, member: ArchiveMember): Promise<void> {
+  await readRecordingDamage(reading, member, async () => {
+    for await (const chunk of readMemberContents(reading.archive, member, reading.signal))
+      reading.advance(chunk.length);
   });
 }
 
@@ -77,7 +82,11 @@ export async function checkBytes(reading: Reading, member: Member): Promise<void
  * Checks that a table's generated_schema.jsonl says "uniform", as current exports do. Old exports wrote an inferred
  * schema, and floats without a decimal point. They are rejected, because they look like files that a JSON tool rewrote.
  */
-export async function checkSchema(reading: Reading, table: string, member: Member | undefined): Promise<void> {
+export async function checkSchema(
+  reading: ValidationContext,
+  table: string,
+  member: ArchiveMember | undefined,
+): Promise<void> {
   const place = `${table}/generated_schema.jsonl`;
   const fix = "Use the export's own file; otherwise export again with the convex CLI of the lock file";
   if (member === undefined)
@@ -87,14 +96,14 @@ export async function checkSchema(reading: Reading, table: string, member: Membe
       fix,
     });
   let first: string | undefined;
-  const read = await damageNamed(reading, member, () =>
-    eachLine(
-      contents(reading.archive, member, reading.signal),
+  const read = await readRecordingDamage(reading, member, () =>
+    forEachLine(
+      readMemberContents(reading.archive, member, reading.signal),
       (window, start, end, line) => void (line === 1 && (first = window.toString("utf8", start, end).trim())),
       reading.advance,
     ),
   );
-  if (read === undefined || (first !== undefined && UNIFORM.has(first))) return;
+  if (read === undefined || (first !== undefined && ACCEPTED_SCHEMAS.has(first))) return;
   // Old backends wrote the inferred schema as a quoted string.
   const isOld = first?.startsWith('"') === true;
   reading.problems.add(place, {
@@ -102,13 +111,13 @@ export async function checkSchema(reading: Reading, table: string, member: Membe
     what: isOld
       ? "the backend that exported it is older than 10 March 2026, whose documents do not keep the kinds of their numbers"
       : `it begins with ${JSON.stringify((first ?? "").slice(0, 60))} and not with "uniform": its documents are not in the notation in which numbers keep their kinds`,
-    fix: isOld ? UPGRADE : fix,
+    fix: isOld ? UPGRADE_CONVEX_FIX : fix,
   });
 }
 
 /** Advice for an outdated Convex backend. An upgrade keeps the data: the new backend migrates it on startup. */
-const UPGRADE =
+const UPGRADE_CONVEX_FIX =
   "Upgrade that Convex first: export a copy, then docker compose pull && docker compose up -d with its compose file, and export again";
 
 /** Accepted schema values. An older Convex test double wrote "any", with documents in the same notation. */
-const UNIFORM: ReadonlySet<string> = new Set(['"uniform"', '"any"']);
+const ACCEPTED_SCHEMAS: ReadonlySet<string> = new Set(['"uniform"', '"any"']);

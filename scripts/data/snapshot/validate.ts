@@ -4,14 +4,14 @@ import { createReadStream } from "node:fs";
 import { silentProgress } from "../../command/progress";
 import { errorMessage } from "../../command/format";
 import { openArchive, type Archive } from "./archive";
-import { checkersFor } from "./checkers";
-import { snapshotMembers } from "./members";
-import { Problems } from "./problems";
+import { createBlockChecker } from "./checkers";
+import { classifyMembers } from "./members";
+import { ProblemCollector } from "./problems";
 import { SnapshotError, type SnapshotOptions, type SnapshotReport } from "./types";
-import { UniqueIds } from "./unique-ids";
+import { DuplicateIdDetector } from "./unique-ids";
 import { validateFiles } from "./validate-files";
-import { validateDocuments, type Reading } from "./validate-documents";
-import { checkBytes, checkSchema, checkTableList } from "./validate-tables";
+import { validateDocuments, type ValidationContext } from "./validate-documents";
+import { checkMemberIntegrity, checkSchema, checkTableList } from "./validate-tables";
 
 export interface ValidateOptions extends SnapshotOptions {
   /**
@@ -43,18 +43,24 @@ async function validateArchive(
   archive: Archive,
   { progress = silentProgress, signal, filesRequired = true, acceptMixedNumbers = false }: ValidateOptions,
 ): Promise<SnapshotReport> {
-  const members = snapshotMembers(archive);
-  const problems = new Problems();
+  const members = classifyMembers(archive);
+  const problems = new ProblemCollector();
   for (const problem of [...archive.problems, ...members.problems]) problems.add(problem.place, problem);
   const sha256 = await hashFile(archive, progress, signal);
 
   const total = archive.members.reduce((sum, { bytes }) => sum + bytes, 0);
   const step = progress.step("checking the snapshot", total);
-  const reading: Reading = { archive, problems, signal, acceptMixedNumbers, advance: (bytes) => step.advance(bytes) };
-  const checkers = checkersFor([...members.tables.values()].reduce((sum, { bytes }) => sum + bytes, 0));
+  const reading: ValidationContext = {
+    archive,
+    problems,
+    signal,
+    acceptMixedNumbers,
+    advance: (bytes) => step.advance(bytes),
+  };
+  const checkers = createBlockChecker([...members.tables.values()].reduce((sum, { bytes }) => sum + bytes, 0));
   try {
-    const ids = new UniqueIds();
-    for (const note of members.notes) await checkBytes(reading, note);
+    const ids = new DuplicateIdDetector();
+    for (const note of members.notes) await checkMemberIntegrity(reading, note);
     await checkTableList(reading, members);
     const tables = [];
     for (const [name, member] of [...members.tables].sort(([a], [b]) => (a < b ? -1 : 1))) {
@@ -63,7 +69,7 @@ async function validateArchive(
       if (read) tables.push({ name, documents: read.documents, bytes: member.bytes, digest: read.digest });
     }
     const files = await validateFiles(reading, members, { ids, checkers, required: filesRequired });
-    await ids.settle(reading, [...members.tables.values(), ...(members.storage ? [members.storage] : [])]);
+    await ids.reportDuplicates(reading, [...members.tables.values(), ...(members.storage ? [members.storage] : [])]);
     const found = problems.all();
     const count = found.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
     if (count === 0)

@@ -3,7 +3,7 @@ import { adoptionSettings, SURVEY } from "../../../constructs/cluster/adopt/surv
 import { FOREIGN_AGENTS, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
 import { formatSettings } from "../../../constructs/cluster/apply/script";
 import type { Environment } from "../../../environments/schema";
-import { runScript, type ScriptRun, type SshTarget } from "../../systems/ssh";
+import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
 import { findReplacedSettings, formatReplacedSetting, type ReplacedSetting } from "./replaced-settings";
 
 export interface AdoptionProblem {
@@ -48,7 +48,7 @@ export interface AdoptionPlan {
 export async function planAdoption(
   env: Environment,
   machine: (name: string) => SshTarget,
-  options: Pick<ScriptRun, "signal" | "variables"> = {},
+  options: Pick<RunScriptOptions, "signal" | "variables"> = {},
 ): Promise<AdoptionPlan | undefined> {
   if (!env.nomad.adopt) return undefined;
   const surveys = await Promise.all(
@@ -127,7 +127,7 @@ export function parseSurveys(
   };
 }
 
-const section = (title: string, items: readonly string[]): string[] => [
+const formatSection = (title: string, items: readonly string[]): string[] => [
   title,
   ...(items.length > 0 ? items : ["none"]).map((item) => `  ${item}`),
 ];
@@ -143,7 +143,7 @@ function formatAgent({ node, name, version, unit, files }: FormerAgent, { versio
 }
 
 /** Formats one line per changed setting, with the nodes that it applies to. */
-function formatReplaced(agents: readonly FormerAgent[]): string[] {
+function formatChangedSettings(agents: readonly FormerAgent[]): string[] {
   const byNode = agents.map(({ node, replaced }) => ({ node, lines: replaced.map(formatReplacedSetting) }));
   return [...new Set(byNode.flatMap(({ lines }) => lines))].sort().map((line) => {
     const nodes = byNode.filter(({ lines }) => lines.includes(line)).map(({ node }) => node);
@@ -156,7 +156,7 @@ export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes 
   if (resumed) return ["Adoption was interrupted, and resumes: the remaining Nomad servers switch now."];
   return [
     "The existing Nomad cluster will be adopted (docs/guides/adopt.md).",
-    ...section("Changes:", [
+    ...formatSection("Changes:", [
       "First, each node saves a Raft snapshot, every replaced file and a rollback script in /var/lib/gvfx-adoption.",
       ...agents.map((agent) => formatAgent(agent, env)),
       "TLS, ACLs and gossip encryption are turned on. The API listens only on the tailnet address and loopback.",
@@ -164,12 +164,12 @@ export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes 
       "The scheduler spreads allocations, oversubscribes memory and does not preempt, for all jobs.",
       `A client counts as lost ${env.nomad.heartbeatGrace} after a missed heartbeat.`,
     ]),
-    ...section("Settings of your files that change (all others are kept):", formatReplaced(agents)),
-    ...section(
+    ...formatSection("Settings of your files that change (all others are kept):", formatChangedSettings(agents)),
+    ...formatSection(
       "Foreign jobs, which keep running:",
       jobs.map(({ id, nodes }) => (nodes.length > 0 ? `${id} on ${nodes.join(", ")}` : `${id} (nothing runs now)`)),
     ),
-    ...section(
+    ...formatSection(
       "Other clients, which keep their configuration:",
       clients.map(({ name, address, status }) => `${name} (${address}, ${status})`),
     ),
@@ -179,8 +179,8 @@ export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes 
           "  bypass the ACLs and read every secret. Only the tailnet policy prevents that.",
         ]
       : []),
-    ...(notes.length > 0 ? section("Check before you confirm:", notes) : []),
-    ...section("Downtime:", [
+    ...(notes.length > 0 ? formatSection("Check before you confirm:", notes) : []),
+    ...formatSection("Downtime:", [
       "Running allocations: none. Nomad's API and scheduling: about a minute, while all three servers restart at once.",
       "If they do not form a healthy cluster, each node restores its former agent by itself.",
     ]),

@@ -16,7 +16,7 @@ export interface ReplacedSetting {
 }
 
 /** Values that Nomad treats as unset when it merges configuration files. */
-const UNSET: readonly string[] = ["", '""', "0", "[]", "null"];
+const UNSET_VALUES: readonly string[] = ["", '""', "0", "[]", "null"];
 /**
  * Matches settings inside a host_network or host_volume block, which a later block of the same name replaces entirely.
  */
@@ -31,7 +31,7 @@ export function findReplacedSettings(env: Environment, name: string, settings: r
   const platform = readPlatformSettings(env, name);
   return settings.flatMap(([path, from]): ReplacedSetting[] => {
     // `client.enabled = true` never changes: a witness that was a Nomad client remains a client.
-    if (UNSET.includes(from) || (path === "client.enabled" && from === "true")) return [];
+    if (UNSET_VALUES.includes(from) || (path === "client.enabled" && from === "true")) return [];
     const reset = RESETS.find(({ match }) => match.test(`${path}=${from}`));
     const block = NAMED_BLOCK.exec(path)?.[0];
     const isDropped = block !== undefined && [...platform.keys()].some((own) => own.startsWith(block));
@@ -42,7 +42,7 @@ export function findReplacedSettings(env: Environment, name: string, settings: r
     const reason = isLowered
       ? `jobs may then take more; to keep it, raise this node's reserved.${RESERVED_FIELDS[path]}`
       : reset?.reason;
-    return [{ path, from, to: UNSET.includes(to) ? "" : to, reason }];
+    return [{ path, from, to: UNSET_VALUES.includes(to) ? "" : to, reason }];
   });
 }
 

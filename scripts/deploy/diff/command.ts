@@ -3,20 +3,20 @@ import { writeFileSync } from "node:fs";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { synthesizeCached, type Synthesized } from "../../systems/terraform/synthesized";
+import { synthesizeCached, type SynthResult } from "../../systems/terraform/synth-cache";
 import { Terraform, type StackId } from "../../systems/terraform/terraform";
 import { errorMessage } from "../../command/format";
-import { givenPlans } from "./given-plans";
-import { planFile, planned, withPlans, type Planner } from "./planned";
-import { diffComment, diffText, exitCodeOf, type Diff, type StackOutcome } from "./report";
+import { createFolderPlanner } from "./folder-planner";
+import { planFile, planAndDescribeStack, withPlanFolder, type Planner } from "./planner";
+import { formatDiffComment, formatDiffText, diffExitCode, type Diff, type StackOutcome } from "./report";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { stacksNamed } from "../stack-names";
+import { parseStackNames } from "../stack-names";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 export interface DiffDependencies extends CommandIo {
   /** Synthesizes the stacks. @default cached synthesis into the environment's output folder */
-  readonly synthesize?: (env: Environment) => Promise<Synthesized>;
+  readonly synthesize?: (env: Environment) => Promise<SynthResult>;
   /** Creates the function that plans a stack. @default runs `terraform plan` */
   readonly planner?: (env: Environment) => Planner;
 }
@@ -56,31 +56,31 @@ export function diffCommand(environment: () => Environment, io: DiffDependencies
     )
     .action(
       run(async ({ env, printResult }, names: readonly string[], { comment, revision, save, from }: Flags) => {
-        const diff = await diffOf(env, stacksNamed(names), {
+        const diff = await computeDiff(env, parseStackNames(names), {
           synthesize,
-          planner: from === undefined ? planner(env) : givenPlans(from),
+          planner: from === undefined ? planner(env) : createFolderPlanner(from),
           save,
         });
-        if (comment !== undefined) writeFileSync(comment, diffComment(diff, { revision }));
-        printResult(diff, () => diffText(diff));
-        return exitCodeOf(diff);
+        if (comment !== undefined) writeFileSync(comment, formatDiffComment(diff, { revision }));
+        printResult(diff, () => formatDiffText(diff));
+        return diffExitCode(diff);
       }),
     );
 }
 
 interface DiffOptions {
-  readonly synthesize: (env: Environment) => Promise<Synthesized>;
+  readonly synthesize: (env: Environment) => Promise<SynthResult>;
   readonly planner: Planner;
   /** Folder in which to save the plan files. @default the plans are discarded */
   readonly save: string | undefined;
 }
 
-async function diffOf(
+async function computeDiff(
   env: Environment,
   ids: readonly StackId[],
   { synthesize, planner, save }: DiffOptions,
 ): Promise<Diff> {
-  let made: Synthesized;
+  let made: SynthResult;
   try {
     made = await synthesize(env);
   } catch (error) {
@@ -91,8 +91,8 @@ async function diffOf(
     };
   }
   const all = (folder: string): Promise<StackOutcome[]> =>
-    Promise.all(ids.map((stack) => planned(stack, made.stacks[stack], planner, planFile(folder, stack))));
-  const stacks = await (save === undefined ? withPlans(env, all) : all(save));
+    Promise.all(ids.map((stack) => planAndDescribeStack(stack, made.stacks[stack], planner, planFile(folder, stack))));
+  const stacks = await (save === undefined ? withPlanFolder(env, all) : all(save));
   return { environment: env.name, stacks, guardrails: { held: made.held } };
 }
 

@@ -5,13 +5,13 @@
 import { protectedResource } from "../../../constructs/guardrails/protected";
 import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contracts/variables";
 import { isRecord, parseJson } from "../../command/json";
-import { listed } from "../preview/words";
+import { joinWithAnd } from "../preview/shared-text";
 import { z } from "zod";
-import { effectOf, jobSentences, listWords, type Json } from "./job-words";
-import { same } from "./leaves";
+import { describeRolloutEffect, describeJobChanges, describeListChange, type Json } from "./job-changes";
+import { isSameJson } from "./json-diff";
 import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
 import { isSecretName, withoutSecrets } from "./secrets";
-import { changeText, hiddenText, valueText } from "./texts";
+import { formatValueChange, describeHiddenChange, formatValue } from "./value-changes";
 
 const changeSchema = z.object({
   address: z.string(),
@@ -44,7 +44,7 @@ export interface DescribedStack {
 }
 
 /** Paths of the Nomad variables whose values may be shown, because the guardrails keep secrets out of them. */
-const OPEN_VARIABLES: ReadonlySet<string> = new Set([MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)]);
+const NON_SECRET_VARIABLES: ReadonlySet<string> = new Set([MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)]);
 
 /**
  * @param paths maps each resource address to its construct path, such as "app/worker/job". A resource that is missing
@@ -63,43 +63,46 @@ export function describePlan(
     stack,
     outputs,
     notes,
-    changes: changes.map((change) => describe(change, paths.get(change.address) ?? change.address)),
+    changes: changes.map((change) => describeChange(change, paths.get(change.address) ?? change.address)),
   };
 }
 
-function describe(change: PlannedChange, path: string): DescribedChange {
+function describeChange(change: PlannedChange, path: string): DescribedChange {
   const { address, type, action } = change;
   const { words, danger, effect } =
-    type === "nomad_job" ? ofJob(change) : { words: ofAttributes(change), danger: undefined, effect: undefined };
+    type === "nomad_job"
+      ? describeJobResource(change)
+      : { words: describeAttributeChanges(change), danger: undefined, effect: undefined };
   return {
     address,
-    what: nameOf(change, path),
+    what: resourceDisplayName(change, path),
     action,
-    danger: lossOf(change, path) ?? danger,
-    words: [...circumstances(change), ...words],
+    danger: describeProtectedLoss(change, path) ?? danger,
+    words: [...describeChangeCauses(change), ...words],
     effect: action === "update" ? effect : undefined,
   };
 }
 
 /** Matches resource types that exist only in the Terraform state, and so are lost when they are removed from it. */
-const IN_THE_STATE_ALONE = /^(tls|random)_/;
+const STATE_ONLY_RESOURCE_TYPE = /^(tls|random)_/;
 
 /** Returns the loss if the change destroys a resource that the guardrails protect, otherwise undefined. */
-function lossOf({ type, action, before, address }: PlannedChange, path: string): string | undefined {
-  const gone = action === "destroy" || action === "replace" || (action === "forget" && IN_THE_STATE_ALONE.test(type));
-  return gone
+function describeProtectedLoss({ type, action, before, address }: PlannedChange, path: string): string | undefined {
+  const isDestroyed =
+    action === "destroy" || action === "replace" || (action === "forget" && STATE_ONLY_RESOURCE_TYPE.test(type));
+  return isDestroyed
     ? protectedResource(type, path, type === "nomad_job" ? jobId(before, address) : undefined)?.loss
     : undefined;
 }
 
-const REPLACED_SINCE: Readonly<Record<string, string>> = {
+const REPLACEMENT_REASONS: Readonly<Record<string, string>> = {
   replace_because_tainted: "it is tainted: its creation failed, or an operator tainted it",
   replace_by_request: "it was requested (-replace)",
   replace_by_triggers: "a dependency changes (replace_triggered_by)",
 };
 
 /** Describes why and how a resource changes: move, import, cause and order of a replacement, and overwritten drift. */
-function circumstances({
+function describeChangeCauses({
   action,
   actions,
   reason = "",
@@ -110,7 +113,7 @@ function circumstances({
   overwrites,
 }: PlannedChange): string[] {
   const since =
-    replacedBy.length > 0 ? `${replacedBy.join(" and ")} cannot be changed in place` : REPLACED_SINCE[reason];
+    replacedBy.length > 0 ? `${replacedBy.join(" and ")} cannot be changed in place` : REPLACEMENT_REASONS[reason];
   return [
     ...(movedFrom === undefined ? [] : [`moved from ${movedFrom}`]),
     ...(imported ? ["imported: it exists already, and Terraform takes it over"] : []),
@@ -120,14 +123,14 @@ function circumstances({
       : []),
     ...(deposed ? ["left over from a replacement that did not finish"] : []),
     ...(overwrites.length > 0
-      ? [`${listed(overwrites)} changed outside Terraform since the last deploy, and changes again now`]
+      ? [`${joinWithAnd(overwrites)} changed outside Terraform since the last deploy, and changes again now`]
       : []),
   ];
 }
 
-function nameOf({ address, type, before, after, sensitive }: PlannedChange, path: string): string {
+function resourceDisplayName({ address, type, before, after, sensitive }: PlannedChange, path: string): string {
   if (type === "nomad_job")
-    return `job ${sensitive("jobspec") ? nameIn(address) : jobId({ ...before, ...after }, address)}`;
+    return `job ${sensitive("jobspec") ? jobNameFromAddress(address) : jobId({ ...before, ...after }, address)}`;
   const variable = type === "nomad_variable" && !sensitive("path") ? (after.path ?? before.path) : undefined;
   return variable === undefined
     ? `${type} (${path.split("/").slice(1).join("/") || path})`
@@ -138,36 +141,36 @@ function nameOf({ address, type, before, after, sensitive }: PlannedChange, path
  * Returns the job id from the jobspec. If the jobspec is unknown, falls back to the resource name, which equals the id.
  */
 function jobId(values: Readonly<Record<string, unknown>>, address: string): string {
-  const id = specOf(values)?.ID;
-  return typeof id === "string" ? id : nameIn(address);
+  const id = parseJobspec(values)?.ID;
+  return typeof id === "string" ? id : jobNameFromAddress(address);
 }
 
 /** Extracts the resource name from a job's address: "nomad_job.gvfx-api" gives "gvfx-api". */
-function nameIn(address: string): string {
+function jobNameFromAddress(address: string): string {
   return address.slice(address.lastIndexOf("nomad_job.") + "nomad_job.".length);
 }
 
-function specOf({ jobspec }: Readonly<Record<string, unknown>>): Json | undefined {
+function parseJobspec({ jobspec }: Readonly<Record<string, unknown>>): Json | undefined {
   const spec = typeof jobspec === "string" ? parseJson(jobspec) : undefined;
   return isRecord(spec) ? spec : undefined;
 }
 
-function ofJob({
+function describeJobResource({
   action,
   before,
   after,
   unknown,
   sensitive,
 }: PlannedChange): Pick<DescribedChange, "words" | "danger" | "effect"> {
-  const [was, is] = [specOf(before), specOf(after)];
+  const [was, is] = [parseJobspec(before), parseJobspec(after)];
   const hidden =
     action === "update" || action === "replace"
       ? [unknown("jobspec") ? "jobspec known after apply" : "jobspec changes (not shown)"]
       : [];
   if (!was || !is)
-    return { words: same(before.jobspec, after.jobspec) ? [] : hidden, danger: undefined, effect: undefined };
-  const sentences = jobSentences(was, is);
-  const moved = keepsData(was) && sentences.some(({ movesData }) => movesData);
+    return { words: isSameJson(before.jobspec, after.jobspec) ? [] : hidden, danger: undefined, effect: undefined };
+  const sentences = describeJobChanges(was, is);
+  const moved = hasHostVolume(was) && sentences.some(({ movesData }) => movesData);
   // An update with an unchanged jobspec means that an operator changed the job in Nomad, outside Terraform.
   const words =
     sentences.length === 0 && action === "update"
@@ -178,12 +181,12 @@ function ofJob({
   return {
     words,
     danger: moved ? "it would start without its data, which stays where it is" : undefined,
-    effect: effectOf(was, is),
+    effect: describeRolloutEffect(was, is),
   };
 }
 
 /** Returns whether a job declares a host volume, which ties its data to one node. */
-function keepsData({ TaskGroups: groups }: Json): boolean {
+function hasHostVolume({ TaskGroups: groups }: Json): boolean {
   return (
     Array.isArray(groups) &&
     groups.some((group) => isRecord(group) && isRecord(group.Volumes) && Object.keys(group.Volumes).length > 0)
@@ -191,35 +194,35 @@ function keepsData({ TaskGroups: groups }: Json): boolean {
 }
 
 /** Matches the bookkeeping attributes that providers manage, which the description omits. */
-const OF_THE_PROVIDER = /^(id|.*_index|.*_at|timeouts)$/;
+const PROVIDER_MANAGED_ATTRIBUTE = /^(id|.*_index|.*_at|timeouts)$/;
 
-function ofAttributes(change: PlannedChange): string[] {
+function describeAttributeChanges(change: PlannedChange): string[] {
   const { action, type, before, after, sensitive, unknown } = change;
-  if (type === "nomad_variable") return ofVariable(change);
+  if (type === "nomad_variable") return describeVariableChanges(change);
   if (!["update", "replace", "record"].includes(action)) return [];
   return [...new Set([...Object.keys(before), ...Object.keys(after)])].sort().flatMap((attribute) => {
-    if (OF_THE_PROVIDER.test(attribute) && !sensitive(attribute)) return [];
+    if (PROVIDER_MANAGED_ATTRIBUTE.test(attribute) && !sensitive(attribute)) return [];
     if (unknown(attribute)) return before[attribute] === undefined ? [] : [`${attribute} is known after apply`];
-    if (same(before[attribute], after[attribute])) return [];
+    if (isSameJson(before[attribute], after[attribute])) return [];
     return [
       sensitive(attribute) || isSecretName(attribute)
         ? `${attribute} (secret) changes`
-        : `${attribute} ${changeText(before[attribute], after[attribute])}`,
+        : `${attribute} ${formatValueChange(before[attribute], after[attribute])}`,
     ];
   });
 }
 
-function ofVariable({ before, after }: PlannedChange): string[] {
-  const open = OPEN_VARIABLES.has(String(after.path ?? before.path));
+function describeVariableChanges({ before, after }: PlannedChange): string[] {
+  const open = NON_SECRET_VARIABLES.has(String(after.path ?? before.path));
   const [was, is] = [before.items, after.items].map((items) => (isRecord(items) ? items : {}));
   return [...new Set([...Object.keys(was), ...Object.keys(is)])].sort().flatMap((key) => {
-    if (same(was[key], is[key])) return [];
-    if (!open || isSecretName(key)) return [hiddenText(key, was[key], is[key])];
-    if (was[key] === undefined) return [`${key} is new: ${valueText(is[key])}`];
-    if (is[key] === undefined) return [`${key} is removed (was ${valueText(was[key])})`];
+    if (isSameJson(was[key], is[key])) return [];
+    if (!open || isSecretName(key)) return [describeHiddenChange(key, was[key], is[key])];
+    if (was[key] === undefined) return [`${key} is new: ${formatValue(is[key])}`];
+    if (is[key] === undefined) return [`${key} is removed (was ${formatValue(was[key])})`];
     const list = [was[key], is[key]].some((value) => String(value).includes(","))
-      ? listWords(String(was[key]), String(is[key]))
+      ? describeListChange(String(was[key]), String(is[key]))
       : undefined;
-    return [list === undefined ? `${key} ${changeText(was[key], is[key])}` : `${key} ${list}`];
+    return [list === undefined ? `${key} ${formatValueChange(was[key], is[key])}` : `${key} ${list}`];
   });
 }

@@ -9,9 +9,9 @@ import { withoutSecrets } from "./secrets";
  * Returns the plan's error, and the protected resources that it would have destroyed.
  * @param paths maps each resource address to its construct path
  */
-export function failedPlan(stack: string, error: unknown, paths: ReadonlyMap<string, string>): StackOutcome {
-  const said = error instanceof RunFailed ? plain(error.transcript) : errorMessage(error);
-  const refused = [...said.replace(/\s+/g, " ").matchAll(/Resource (\S+) has lifecycle\.prevent_destroy set/g)].map(
+export function describeFailedPlan(stack: string, error: unknown, paths: ReadonlyMap<string, string>): StackOutcome {
+  const output = error instanceof RunFailed ? stripErrorFrames(error.transcript) : errorMessage(error);
+  const refused = [...output.replace(/\s+/g, " ").matchAll(/Resource (\S+) has lifecycle\.prevent_destroy set/g)].map(
     ([, address]) => {
       const [type, name] = address.split(".");
       const loss =
@@ -21,19 +21,19 @@ export function failedPlan(stack: string, error: unknown, paths: ReadonlyMap<str
       return { what: type === "nomad_job" ? `job ${name}` : address, loss };
     },
   );
-  return { outcome: "failed", stack, problem: withoutSecrets(errorsOf(said)), refused };
+  return { outcome: "failed", stack, problem: withoutSecrets(extractErrors(output)), refused };
 }
 
 /** Removes the box-drawing characters that Terraform prints around its errors. */
-function plain(said: string): string {
-  return said
+function stripErrorFrames(output: string): string {
+  return output
     .split("\n")
     .map((line) => line.replace(/^[╷│╵]\s?/, ""))
     .join("\n");
 }
 
 /** Returns Terraform's output from the first error onward, dropping the refresh log before it. */
-function errorsOf(said: string): string {
-  const at = said.search(/^Error: /m);
-  return (at < 0 ? said : said.slice(at)).trim();
+function extractErrors(output: string): string {
+  const at = output.search(/^Error: /m);
+  return (at < 0 ? output : output.slice(at)).trim();
 }

@@ -5,18 +5,18 @@ import { pluralize } from "../../command/format";
  * Maximum length of a generated comment. GitHub allows 65,536 code points; the rest is reserved for text that a
  * workflow adds.
  */
-export const LONGEST_COMMENT = 65_000;
+export const MAX_COMMENT_LENGTH = 65_000;
 /** Longer lines are truncated as unreadable. They occur when an error quotes an entire jobspec. */
-const LONGEST_LINE = 1_000;
+const MAX_LINE_LENGTH = 1_000;
 
-export function lengthOf(text: string): number {
+export function countCodePoints(text: string): number {
   return [...text].length;
 }
 
 /** Escapes text so that it cannot break the surrounding Markdown, mention a user or reference an issue. */
-export function escaped(text: string): string {
+export function escapeMarkdown(text: string): string {
   return (
-    shortened(text.replace(/\s+/g, " "))
+    truncateLine(text.replace(/\s+/g, " "))
       .replace(/[\\`*_{}[\]<>|#~&]/g, (character) => (character === "&" ? "&amp;" : `\\${character}`))
       // Unescaped, these leading characters would start a list or turn the previous line into a heading.
       .replace(/^(\d*)([-+=.)])/, "$1\\$2")
@@ -26,12 +26,12 @@ export function escaped(text: string): string {
 }
 
 /** Wraps lines in a code fence that none of them can close, truncated to `room` characters. */
-export function fenced(lines: readonly string[], room: number): string[] {
-  const shown = lines.map(shortened);
+export function formatCodeBlock(lines: readonly string[], room: number): string[] {
+  const shown = lines.map(truncateLine);
   const fence = "`".repeat(
     Math.max(3, ...shown.flatMap((line) => line.match(/`+/g) ?? []).map(({ length }) => length + 1)),
   );
-  return [`${fence}text`, ...fitting(shown, room - 2 * fence.length), fence];
+  return [`${fence}text`, ...truncateLinesToFit(shown, room - 2 * fence.length), fence];
 }
 
 /**
@@ -39,15 +39,15 @@ export function fenced(lines: readonly string[], room: number): string[] {
  * its own, because any may be the last.
  * @param before prefix of the line with that count
  */
-export function fitting(lines: readonly string[], room: number, before = ""): string[] {
-  if (lengthOf(lines.join("\n")) <= room) return [...lines];
+export function truncateLinesToFit(lines: readonly string[], room: number, before = ""): string[] {
+  if (countCodePoints(lines.join("\n")) <= room) return [...lines];
   const notice = (left: number): string => `${before}… and ${pluralize(left, "more line")}, too long for a comment`;
-  let length = lengthOf(notice(lines.length));
-  const kept = lines.findIndex((line) => (length += lengthOf(line) + 1) > room);
+  let length = countCodePoints(notice(lines.length));
+  const kept = lines.findIndex((line) => (length += countCodePoints(line) + 1) > room);
   return [...lines.slice(0, kept), notice(lines.length - kept)];
 }
 
-function shortened(line: string): string {
+function truncateLine(line: string): string {
   const characters = [...line];
-  return characters.length <= LONGEST_LINE ? line : `${characters.slice(0, LONGEST_LINE).join("")}…`;
+  return characters.length <= MAX_LINE_LENGTH ? line : `${characters.slice(0, MAX_LINE_LENGTH).join("")}…`;
 }

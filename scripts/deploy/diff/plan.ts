@@ -1,6 +1,6 @@
 /** Parses a stack's saved plan from the output of `terraform show -json`. */
 import { z } from "zod";
-import { same } from "./leaves";
+import { isSameJson } from "./json-diff";
 
 const valuesSchema = z.record(z.string(), z.unknown()).nullish();
 
@@ -63,7 +63,7 @@ const planSchema = z.object({
  * Every plan has at least one of these keys. A state, which `terraform show -json` prints when no plan file is given,
  * has none.
  */
-const OF_A_PLAN = ["planned_values", "resource_changes", "output_changes"] as const;
+const PLAN_ONLY_KEYS = ["planned_values", "resource_changes", "output_changes"] as const;
 
 /**
  * The kinds of planned change, most destructive first. The less common ones:
@@ -136,7 +136,7 @@ export function readPlan(stack: string, json: unknown): StackPlan {
     throw new Error(
       `the plan of ${stack} is not output of \`terraform show -json <plan>\`: ${z.prettifyError(parsed.error)}`,
     );
-  if (!OF_A_PLAN.some((key) => key in (json as object)))
+  if (!PLAN_ONLY_KEYS.some((key) => key in (json as object)))
     throw new Error(`the plan of ${stack} is a state, or empty.\nFix: name the plan file: terraform show -json <plan>`);
   const {
     resource_changes: resources,
@@ -163,16 +163,16 @@ export function readPlan(stack: string, json: unknown): StackPlan {
     );
 
   const changes = resources.flatMap((resource) => {
-    const action = actionOf(resource);
+    const action = classifyAction(resource);
     const outside = drift.find(({ address }) => address === resource.address);
-    return action === undefined ? [] : [changeOf(resource, action, outside)];
+    return action === undefined ? [] : [toPlannedChange(resource, action, outside)];
   });
   const outputs = Object.entries(output_changes)
     .flatMap(([name, { actions }]) => (actions.every((action) => action === "no-op") ? [] : [name]))
     .sort();
   // A -refresh-only plan has no changes: applying it only records the drift in the state.
   if (applyable && changes.length + outputs.length === 0)
-    changes.push(...drift.map((resource) => changeOf(resource, "record")));
+    changes.push(...drift.map((resource) => toPlannedChange(resource, "record")));
   if (applyable && changes.length + outputs.length === 0)
     throw new Error(
       `the plan of ${stack} contains an unsupported action\nFix: read it with Terraform: terraform show <plan>`,
@@ -190,20 +190,20 @@ export function readPlan(stack: string, json: unknown): StackPlan {
 type ResourceChange = z.output<typeof changeSchema>;
 
 /** @param outside the resource's drift: changes made outside Terraform since the last apply */
-function changeOf(
+function toPlannedChange(
   { address, previous_address: movedFrom, type, deposed, change, action_reason: reason }: ResourceChange,
   action: PlannedAction,
   outside?: ResourceChange,
 ): PlannedChange {
   const marked = (mark: unknown, attribute: string): boolean =>
     mark === true ||
-    (typeof mark === "object" && mark !== null && anyTrue((mark as Record<string, unknown>)[attribute]));
+    (typeof mark === "object" && mark !== null && containsTrue((mark as Record<string, unknown>)[attribute]));
   const sensitive = (attribute: string): boolean =>
     marked(change.before_sensitive, attribute) || marked(change.after_sensitive, attribute);
   const unknown = (attribute: string): boolean => marked(change.after_unknown, attribute);
   const [before, after] = [change.before ?? {}, change.after ?? {}];
   const differs = (of: ResourceChange["change"], attribute: string): boolean =>
-    !same(of.before?.[attribute], of.after?.[attribute]);
+    !isSameJson(of.before?.[attribute], of.after?.[attribute]);
   return {
     address,
     type,
@@ -232,7 +232,7 @@ function changeOf(
 
 const isImport = ({ importing }: ResourceChange["change"]): boolean => importing !== undefined && importing !== null;
 
-function actionOf({ mode, previous_address: movedFrom, change }: ResourceChange): PlannedAction | undefined {
+function classifyAction({ mode, previous_address: movedFrom, change }: ResourceChange): PlannedAction | undefined {
   const { actions } = change;
   // For a data source, only a read counts as a change.
   if (mode !== "managed") return actions.includes("read") ? "read" : undefined;
@@ -250,7 +250,7 @@ function actionOf({ mode, previous_address: movedFrom, change }: ResourceChange)
 /**
  * Returns whether a sensitive or unknown marker contains `true` at any depth. Markers of blocks and lists are nested.
  */
-function anyTrue(mark: unknown): boolean {
-  if (typeof mark === "object" && mark !== null) return Object.values(mark).some(anyTrue);
+function containsTrue(mark: unknown): boolean {
+  if (typeof mark === "object" && mark !== null) return Object.values(mark).some(containsTrue);
   return mark === true;
 }

@@ -1,10 +1,10 @@
 /** Formats an environment's diff as terminal text or as a pull request comment. Has no side effects. */
-import { gvfxFor } from "../../command/invocation";
-import { listed } from "../preview/words";
+import { gvfxInvocation } from "../../command/invocation";
+import { joinWithAnd } from "../preview/shared-text";
 import { pluralize } from "../../command/format";
 import { z } from "zod";
 import { describedStackSchema, type DescribedChange, type DescribedStack } from "./describe";
-import { escaped, fenced, fitting, lengthOf, LONGEST_COMMENT } from "./markdown";
+import { escapeMarkdown, formatCodeBlock, truncateLinesToFit, countCodePoints, MAX_COMMENT_LENGTH } from "./markdown";
 import { PLANNED_ACTIONS, type PlannedAction } from "./plan";
 
 /** The result of planning one stack: its described plan, or the failure. */
@@ -43,7 +43,7 @@ export function commentMarker(environment: string): string {
   return `<!-- gvfx diff ${environment} -->`;
 }
 
-const ACTIONS: Readonly<Record<PlannedAction, { readonly sign: string; readonly verb: string }>> = {
+const ACTION_LABELS: Readonly<Record<PlannedAction, { readonly sign: string; readonly verb: string }>> = {
   destroy: { sign: "-", verb: "destroyed" },
   replace: { sign: "±", verb: "replaced" },
   update: { sign: "~", verb: "changed" },
@@ -59,7 +59,7 @@ const ACTIONS: Readonly<Record<PlannedAction, { readonly sign: string; readonly 
  * Returns the exit code, like `terraform plan -detailed-exitcode`: 0 for no changes, 2 for changes, 1 for a guardrail
  * violation or a failed plan.
  */
-export function exitCodeOf({ stacks, guardrails }: Diff): 0 | 1 | 2 {
+export function diffExitCode({ stacks, guardrails }: Diff): 0 | 1 | 2 {
   if ("broken" in guardrails || stacks.some(({ outcome }) => outcome === "failed")) return 1;
   return stacks.some((stack) => stack.outcome === "planned" && hasChanges(stack)) ? 2 : 0;
 }
@@ -69,29 +69,29 @@ function hasChanges({ changes, outputs }: DescribedStack): boolean {
 }
 
 /** Lists the destructive changes, including those that Terraform refused, one sentence each. */
-export function dangersOf({ stacks }: Diff): string[] {
+export function listDestructiveChanges({ stacks }: Diff): string[] {
   return stacks.flatMap((stack) =>
     stack.outcome === "failed"
       ? stack.refused.map(
           ({ what, loss }) => `${stack.stack}: ${what} would be destroyed, and Terraform refuses it: ${loss}`,
         )
       : stack.changes.flatMap(({ what, action, danger }) =>
-          danger === undefined ? [] : [`${stack.stack}: ${what} would be ${ACTIONS[action].verb}: ${danger}`],
+          danger === undefined ? [] : [`${stack.stack}: ${what} would be ${ACTION_LABELS[action].verb}: ${danger}`],
         ),
   );
 }
 
 /** Summarizes a stack's changes, such as "1 created, 2 changed" or "no change". */
-function countsOf({ changes, outputs }: DescribedStack): string {
+function formatChangeCounts({ changes, outputs }: DescribedStack): string {
   const counts = PLANNED_ACTIONS.flatMap((action) => {
     const n = changes.filter((change) => change.action === action).length;
-    return n === 0 ? [] : [`${n} ${ACTIONS[action].verb}`];
+    return n === 0 ? [] : [`${n} ${ACTION_LABELS[action].verb}`];
   });
   const ofOutputs = outputs.length > 0 ? [pluralize(outputs.length, "output")] : [];
   return [...counts, ...ofOutputs].join(", ") || "no change";
 }
 
-function sorted(changes: readonly DescribedChange[]): DescribedChange[] {
+function sortDestructiveFirst(changes: readonly DescribedChange[]): DescribedChange[] {
   return [...changes].sort(
     (a, b) =>
       Number(b.danger !== undefined) - Number(a.danger !== undefined) ||
@@ -100,11 +100,11 @@ function sorted(changes: readonly DescribedChange[]): DescribedChange[] {
 }
 
 /** Formats the diff for the terminal. */
-export function diffText(diff: Diff): string {
+export function formatDiffText(diff: Diff): string {
   const { environment, stacks, guardrails } = diff;
-  const dangers = dangersOf(diff);
+  const dangers = listDestructiveChanges(diff);
   if ("broken" in guardrails)
-    return `${environment}: a guardrail is violated, so nothing was planned\n${indented(guardrails.broken, "  ")}`;
+    return `${environment}: a guardrail is violated, so nothing was planned\n${indentText(guardrails.broken, "  ")}`;
   return [
     ...(dangers.length > 0
       ? [
@@ -115,15 +115,15 @@ export function diffText(diff: Diff): string {
       : []),
     ...stacks.flatMap((stack) =>
       stack.outcome === "failed"
-        ? [`${stack.stack}: no plan`, indented(stack.problem, "    ")]
+        ? [`${stack.stack}: no plan`, indentText(stack.problem, "    ")]
         : [
-            `${stack.stack}: ${countsOf(stack)}`,
+            `${stack.stack}: ${formatChangeCounts(stack)}`,
             ...(stack.notes ?? []).map((note) => `  ! ${note}`),
-            ...sorted(stack.changes).flatMap((change) => [
-              `  ${ACTIONS[change.action].sign} ${change.what}${change.danger === undefined ? "" : "  !!"}`,
-              ...linesOf(change).map((line) => `      ${line}`),
+            ...sortDestructiveFirst(stack.changes).flatMap((change) => [
+              `  ${ACTION_LABELS[change.action].sign} ${change.what}${change.danger === undefined ? "" : "  !!"}`,
+              ...changeDetailLines(change).map((line) => `      ${line}`),
             ]),
-            ...(stack.outputs.length > 0 ? [`    outputs: ${listed(stack.outputs)}`] : []),
+            ...(stack.outputs.length > 0 ? [`    outputs: ${joinWithAnd(stack.outputs)}`] : []),
           ],
     ),
     "",
@@ -131,11 +131,11 @@ export function diffText(diff: Diff): string {
   ].join("\n");
 }
 
-function linesOf({ words, effect }: DescribedChange): string[] {
+function changeDetailLines({ words, effect }: DescribedChange): string[] {
   return [...words, ...(effect === undefined ? [] : [`→ ${effect}`])];
 }
 
-function indented(text: string, by: string): string {
+function indentText(text: string, by: string): string {
   return text
     .trimEnd()
     .split("\n")
@@ -149,10 +149,10 @@ export interface CommentOptions {
 }
 
 /** Formats the diff as a GitHub comment within the length limit. Destructive changes and failures come first. */
-export function diffComment(diff: Diff, { revision }: CommentOptions = {}): string {
+export function formatDiffComment(diff: Diff, { revision }: CommentOptions = {}): string {
   const { environment, stacks, guardrails } = diff;
   const broken = "broken" in guardrails;
-  const title = [commentMarker(environment), `## Plan of ${escaped(environment)}`];
+  const title = [commentMarker(environment), `## Plan of ${escapeMarkdown(environment)}`];
   const table = broken
     ? []
     : [
@@ -160,25 +160,25 @@ export function diffComment(diff: Diff, { revision }: CommentOptions = {}): stri
         "| stack | planned changes |",
         "|---|---|",
         ...stacks.map(
-          (stack) => `| ${stack.stack} | ${stack.outcome === "failed" ? "**no plan**" : countsOf(stack)} |`,
+          (stack) => `| ${stack.stack} | ${stack.outcome === "failed" ? "**no plan**" : formatChangeCounts(stack)} |`,
         ),
       ];
   const foot = [
     "",
-    `${broken || guardrails.held === 0 ? "" : `${guardrails.held} guardrails passed. `}${revision === undefined ? "" : `Planned from ${escaped(revision)}. `}` +
+    `${broken || guardrails.held === 0 ? "" : `${guardrails.held} guardrails passed. `}${revision === undefined ? "" : `Planned from ${escapeMarkdown(revision)}. `}` +
       `To reproduce: \`${diffCommandLine(environment, stacks)}\``,
     "",
   ];
 
-  let room = LONGEST_COMMENT - lengthOf([...title, ...table, ...foot].join("\n"));
+  let room = MAX_COMMENT_LENGTH - countCodePoints([...title, ...table, ...foot].join("\n"));
   /** Renders a section in at most `share` of the remaining length, so that later sections have room too. */
   const part = (linesFor: (most: number) => string[], share = 0.5): string[] => {
     const lines = linesFor(Math.floor(room * share) - 1);
-    room -= lengthOf(lines.join("\n")) + 1;
+    room -= countCodePoints(lines.join("\n")) + 1;
     return lines;
   };
   const caution = (lines: readonly string[]): string[] =>
-    lines.length === 0 ? [] : part((most) => ["", "> [!CAUTION]", ...fitting(lines, most, "> ")]);
+    lines.length === 0 ? [] : part((most) => ["", "> [!CAUTION]", ...truncateLinesToFit(lines, most, "> ")]);
   const alerts = [
     ...caution(
       broken
@@ -187,39 +187,51 @@ export function diffComment(diff: Diff, { revision }: CommentOptions = {}): stri
             ...guardrails.broken
               .trimEnd()
               .split("\n")
-              .map((line) => `> ${escaped(line)}`),
+              .map((line) => `> ${escapeMarkdown(line)}`),
           ]
         : [],
     ),
-    ...caution(dangersOf(diff).map((danger, index) => `${index === 0 ? "" : ">\n"}> 🔴 ${escaped(danger)}`)),
+    ...caution(
+      listDestructiveChanges(diff).map((danger, index) => `${index === 0 ? "" : ">\n"}> 🔴 ${escapeMarkdown(danger)}`),
+    ),
   ];
   const failures = stacks.flatMap((stack) =>
     stack.outcome === "failed"
-      ? part((most) => ["", `### ${stack.stack}: no plan`, "", ...fenced(stack.problem.trimEnd().split("\n"), most)])
+      ? part((most) => [
+          "",
+          `### ${stack.stack}: no plan`,
+          "",
+          ...formatCodeBlock(stack.problem.trimEnd().split("\n"), most),
+        ])
       : [],
   );
   const changes = stacks.flatMap((stack) =>
     stack.outcome === "planned" && (hasChanges(stack) || stack.notes?.length)
-      ? ["", `### ${stack.stack}`, "", ...stackLines(stack)]
+      ? ["", `### ${stack.stack}`, "", ...formatStackMarkdown(stack)]
       : [],
   );
-  return [...title, ...alerts, ...table, ...failures, ...part((most) => fitting(changes, most, "\n"), 1), ...foot].join(
-    "\n",
-  );
+  return [
+    ...title,
+    ...alerts,
+    ...table,
+    ...failures,
+    ...part((most) => truncateLinesToFit(changes, most, "\n"), 1),
+    ...foot,
+  ].join("\n");
 }
 
 /** Returns the `gvfx diff` command that reproduces this diff. */
 export function diffCommandLine(environment: string, stacks: readonly Pick<StackOutcome, "stack">[]): string {
-  return `${gvfxFor(environment)} diff ${stacks.map(({ stack }) => stack).join(" ")}`.trimEnd();
+  return `${gvfxInvocation(environment)} diff ${stacks.map(({ stack }) => stack).join(" ")}`.trimEnd();
 }
 
-function stackLines({ changes, outputs, notes = [] }: DescribedStack): string[] {
+function formatStackMarkdown({ changes, outputs, notes = [] }: DescribedStack): string[] {
   return [
-    ...notes.map((note) => `- ⚠️ ${escaped(note)}`),
-    ...sorted(changes).flatMap((change) => [
-      `- ${change.danger === undefined ? "" : "🔴 "}**${escaped(change.what)}** ${ACTIONS[change.action].verb}`,
-      ...linesOf(change).map((line) => `  - ${escaped(line)}`),
+    ...notes.map((note) => `- ⚠️ ${escapeMarkdown(note)}`),
+    ...sortDestructiveFirst(changes).flatMap((change) => [
+      `- ${change.danger === undefined ? "" : "🔴 "}**${escapeMarkdown(change.what)}** ${ACTION_LABELS[change.action].verb}`,
+      ...changeDetailLines(change).map((line) => `  - ${escapeMarkdown(line)}`),
     ]),
-    ...(outputs.length > 0 ? [`- outputs: ${escaped(listed(outputs))}`] : []),
+    ...(outputs.length > 0 ? [`- outputs: ${escapeMarkdown(joinWithAnd(outputs))}`] : []),
   ];
 }

@@ -12,11 +12,11 @@ import { ProblemError } from "../../../contracts/problem";
 import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
 import { imageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
-import { lockFileOf, updateLock } from "../../systems/image-lock";
+import { gvfxInvocation } from "../../command/invocation";
+import { imageLockPath, updateImageLock } from "../../systems/image-lock";
 import type { RegistryClient } from "../../systems/registry";
 import { requirePlatform } from "../images/platform";
-import { homeOf } from "../images/reference";
+import { parseImageLocation } from "../images/reference";
 
 export type OpenRegistry = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
 
@@ -48,7 +48,7 @@ export async function pinMissingImages(env: Environment, openRegistry: OpenRegis
   const pins = new Map<ImageRole, LockedImage>();
   const failures = new Map<ImageRole, string>();
   const resolve = async (role: ImageRole): Promise<void> => {
-    const { host, repository } = homeOf(env.images[role]);
+    const { host, repository } = parseImageLocation(env.images[role]);
     const [registry, tag] = [openRegistry(host), tagToPin(role, lock)];
     const digest = await registry.digest(repository, tag);
     if (digest === undefined) throw new Error(`${name(role)} is not in its registry`);
@@ -60,7 +60,7 @@ export async function pinMissingImages(env: Environment, openRegistry: OpenRegis
   );
   const failed = roles.filter((role) => failures.has(role));
   if (failed.length > 0) {
-    const gvfx = gvfxFor(env.name);
+    const gvfx = gvfxInvocation(env.name);
     throw new ProblemError(
       "images-unpinned",
       { roles: failed },
@@ -72,6 +72,6 @@ export async function pinMissingImages(env: Environment, openRegistry: OpenRegis
       ].join("\n"),
     );
   }
-  updateLock(lockFileOf(env), pins);
+  updateImageLock(imageLockPath(env), pins);
   return roles.map((role) => `${name(role)} is ${pins.get(role)!.digest}`);
 }

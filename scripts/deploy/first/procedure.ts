@@ -6,27 +6,27 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { createKitCommand } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
-import { describeSettings, initSecrets, type SecretInput } from "../../keys/secrets/init";
-import { readPaths, type AtPath } from "../../keys/secrets/state";
-import { lockFile } from "../../procedure/lock";
+import { describeSettingDifferences, initSecrets, type SecretInput } from "../../keys/secrets/init";
+import { readSecretPaths, type PathReadResult } from "../../keys/secrets/state";
+import { acquireLockFile } from "../../procedure/lock";
 import type { Reporter } from "../../procedure/reporter";
 import { runProcedure } from "../../procedure/runner";
 import type { Step } from "../../procedure/step";
 import { isDisposable } from "../../systems/connect";
 import type { Connection } from "../../systems/connection";
-import { lockFileOf } from "../../systems/image-lock";
+import { imageLockPath } from "../../systems/image-lock";
 import type { StackId } from "../../systems/terraform/terraform";
-import { isFirstDeploy, RESET_INITIALIZE } from "../next";
-import { lackedSecrets } from "../secrets";
+import { isFirstDeploy, DISABLE_VOLUME_INIT_INSTRUCTION } from "../next-steps";
+import { describeMissingSecrets } from "../secrets";
 import { deployOneStack, type DeployStacksOptions } from "../stacks";
 import { pinMissingImages, type OpenRegistry } from "./pin-images";
-import { unfinishedFile } from "./progress";
+import { unfinishedMarkerFile } from "./progress";
 import { untaintProtectedJobs } from "./protected-jobs";
 import { collectSecrets } from "./secrets";
-import { permitFirstBoot, type VolumeSystems } from "./volumes";
+import { permitFirstBoot, type FirstBootClients } from "./volumes";
 
 /**
  * Waits until the platform is confirmed healthy.
@@ -41,11 +41,11 @@ export interface FirstDeployOptions {
   readonly connect: (nomadToken?: string) => Connection;
   readonly secrets: SecretInput;
   readonly openRegistry: OpenRegistry;
-  readonly volumes: (connection: Connection) => VolumeSystems;
+  readonly volumes: (connection: Connection) => FirstBootClients;
   readonly checkHealth: CheckHealth;
 }
 
-const STORE_ACCESS = "read, create and update the secrets";
+const SECRET_STORE_PERMISSIONS = "read, create and update the secrets";
 
 /**
  * Returns whether the first deploy has not run or not finished. Returns false if a state cannot be read, so that the
@@ -59,7 +59,9 @@ export async function needsFirstDeploy(
   await synthesize(env);
   try {
     const isUndeployed = async (stack: StackId) => isFirstDeploy(stack, await terraform.deployed(stack));
-    return (await isUndeployed("foundation")) || existsSync(unfinishedFile(env)) || (await isUndeployed("cutover"));
+    return (
+      (await isUndeployed("foundation")) || existsSync(unfinishedMarkerFile(env)) || (await isUndeployed("cutover"))
+    );
   } catch {
     return false;
   }
@@ -67,7 +69,7 @@ export async function needsFirstDeploy(
 
 export async function runFirstDeploy(env: Environment, options: FirstDeployOptions): Promise<void> {
   const { write, signal } = options.stacks;
-  const gvfx = gvfxFor(env.name);
+  const gvfx = gvfxInvocation(env.name);
   const steps = createSteps(env, options);
   const reporter: Reporter = {
     start(step) {
@@ -75,29 +77,29 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
       return { report: write, done: (note) => note && write(note) };
     },
   };
-  const differences = describeSettings(env, options.secrets);
+  const differences = describeSettingDifferences(env, options.secrets);
   for (const line of differences) write(line);
   await runProcedure(
     {
       steps,
       mutex: () => ({
-        release: lockFile(
+        release: acquireLockFile(
           join(".gvfx", env.name, "first-deploy.lock"),
           (pid) => `another first deploy of "${env.name}" is running (process ${pid}).\nFix: wait for it`,
         ),
       }),
-      beforeStep: async () => writeFileSync(unfinishedFile(env), ""),
+      beforeStep: async () => writeFileSync(unfinishedMarkerFile(env), ""),
       onFailure: (step) => write(`The first deploy stopped at "${step}". To resume it, run the same command again.`),
-      onSuccess: async () => rmSync(unfinishedFile(env)),
+      onSuccess: async () => rmSync(unfinishedMarkerFile(env)),
     },
     { signal, reporter },
   );
   write(
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
-      `Commit ${lockFileOf(env)} and ${env.nomad.authorityFile}.`,
+      `Commit ${imageLockPath(env)} and ${env.nomad.authorityFile}.`,
       `Create a recovery kit, or losing this machine or the secret store loses the keys: ${createKitCommand(env)}`,
-      ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${RESET_INITIALIZE}.`] : []),
+      ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${DISABLE_VOLUME_INIT_INSTRUCTION}.`] : []),
       ...(differences.length > 0
         ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]
         : []),
@@ -109,10 +111,10 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
 function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
   const { terraform, synthesize, write } = options.stacks;
   let { secrets } = options;
-  const resumed = existsSync(unfinishedFile(env));
+  const resumed = existsSync(unfinishedMarkerFile(env));
 
   /** Connects with Nomad's management token. Returns undefined until foundation has created that token. */
-  const connectAsManager = async (): Promise<Connection | undefined> => {
+  const connectWithManagementToken = async (): Promise<Connection | undefined> => {
     const token = (await terraform.outputs("foundation"))["management-token"];
     return token === undefined ? undefined : options.connect(token);
   };
@@ -122,11 +124,11 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
    * Reads the stored secrets. Returns an empty map before the store exists, and undefined while a half-applied
    * foundation leaves Nomad unreachable.
    */
-  const readStored = async (): Promise<ReadonlyMap<string, AtPath> | undefined> => {
-    if (env.vault) return readPaths(connection.secrets(STORE_ACCESS));
-    const manager = await connectAsManager();
+  const readStored = async (): Promise<ReadonlyMap<string, PathReadResult> | undefined> => {
+    if (env.vault) return readSecretPaths(connection.secrets(SECRET_STORE_PERMISSIONS));
+    const manager = await connectWithManagementToken();
     try {
-      return manager ? await readPaths(manager.secrets(STORE_ACCESS)) : new Map();
+      return manager ? await readSecretPaths(manager.secrets(SECRET_STORE_PERMISSIONS)) : new Map();
     } catch {
       return undefined;
     }
@@ -140,7 +142,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
       const done = await deployOneStack(env, stack, {
         ...options.stacks,
         alone: true,
-        lackedSecrets: (_, jobs) => lackedSecrets(connection, jobs),
+        lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
         permitFirstBoot: undefined,
       });
       if (!done) throw new UserError(`${stack} was not confirmed`);
@@ -166,23 +168,28 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
       title: "CA file",
       async run() {
         const changed = await writeCaFile(env, terraform);
-        connection = (await connectAsManager()) ?? connection;
+        connection = (await connectWithManagementToken()) ?? connection;
         // An exported NOMAD_TOKEN predates foundation. Once it is unset, each stack reads its token from foundation's
         // state.
         if (env.backend.kind === "local") delete process.env.NOMAD_TOKEN;
-        else write(`The other workspaces need foundation's tokens: ${gvfxFor(env.name)} hcp init --agent-pool <name>`);
+        else
+          write(
+            `The other workspaces need foundation's tokens: ${gvfxInvocation(env.name)} hcp init --agent-pool <name>`,
+          );
         return `${env.nomad.authorityFile}: ${changed ? "written" : "no change"}`;
       },
     },
     {
       title: "secret store",
       async run({ report }) {
-        const state = await initSecrets(env, connection.secrets(STORE_ACCESS), secrets, report);
+        const state = await initSecrets(env, connection.secrets(SECRET_STORE_PERMISSIONS), secrets, report);
         const unset = state.secrets.flatMap(({ secret, state: of }) =>
           of === "missing" && secret.path.startsWith("app/") ? [secret.field] : [],
         );
         if (unset.length > 0)
-          report(`the app starts without ${unset.join(", ")}. To set one: ${gvfxFor(env.name)} secrets put <field>`);
+          report(
+            `the app starts without ${unset.join(", ")}. To set one: ${gvfxInvocation(env.name)} secrets put <field>`,
+          );
       },
     },
     { title: "first-boot volumes", run: () => permitFirstBoot(env, options.volumes(connection), { resumed }) },

@@ -5,9 +5,9 @@
 import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
 import { Interrupted } from "../../command/errors";
-import { gvfxFor } from "../../command/invocation";
-import { askFrom, type SecretInput } from "../../keys/secrets/init";
-import { needsOf, stateOf, type AtPath } from "../../keys/secrets/state";
+import { gvfxInvocation } from "../../command/invocation";
+import { createSecretReader, type SecretInput } from "../../keys/secrets/init";
+import { missingSecretsByJob, computeSecretsState, type PathReadResult } from "../../keys/secrets/state";
 
 /**
  * Prompts for each secret that a job requires, and that neither the store nor the input has. Answers stay in memory.
@@ -17,13 +17,13 @@ import { needsOf, stateOf, type AtPath } from "../../keys/secrets/state";
  */
 export async function collectSecrets(
   env: Environment,
-  stored: ReadonlyMap<string, AtPath>,
+  stored: ReadonlyMap<string, PathReadResult>,
   input: SecretInput,
 ): Promise<SecretInput> {
-  const state = stateOf(env, stored);
+  const state = computeSecretsState(env, stored);
   // If the dotenv file misspells a secret that would otherwise be generated, throw now rather than after foundation.
-  for (const one of state.secrets) if (one.state === "missing") await askFrom(input)(one.secret, false);
-  const required = needsOf(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
+  for (const one of state.secrets) if (one.state === "missing") await createSecretReader(input)(one.secret, false);
+  const required = missingSecretsByJob(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
   const wanted = new Set(
     required.flatMap((one) => (one.state === "missing" && one.secret.origin === "operator" ? [one.secret] : [])),
   );
@@ -43,7 +43,7 @@ export async function collectSecrets(
     [
       "jobs cannot start without these secrets, so nothing was deployed:",
       ...missing.map(({ field, purpose }) => `  ${field}: ${purpose}`),
-      `Fix: write them as KEY=value lines to a file, such as a copy of the app's .env, and run ${gvfxFor(env.name)} deploy --dotenv <file>`,
+      `Fix: write them as KEY=value lines to a file, such as a copy of the app's .env, and run ${gvfxInvocation(env.name)} deploy --dotenv <file>`,
     ].join("\n"),
   );
 }

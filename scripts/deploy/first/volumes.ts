@@ -7,14 +7,14 @@ import { quoted } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
 import { FIRST_BOOT_PERMIT, firstBootKey, hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
 import type { Terraform } from "../../systems/terraform/terraform";
 
-export interface VolumeSystems {
+export interface FirstBootClients {
   /** Runs a script as root on the data node, and returns its output lines. */
   readonly onDataNode: (script: string) => Promise<readonly string[]>;
   readonly consul: () => Pick<ConsulCluster, "read" | "write">;
@@ -22,7 +22,10 @@ export interface VolumeSystems {
   readonly knownJobs: () => Promise<readonly string[]>;
 }
 
-export function volumeSystems(connection: Connection, terraform: Pick<Terraform, "deployed">): VolumeSystems {
+export function createFirstBootClients(
+  connection: Connection,
+  terraform: Pick<Terraform, "deployed">,
+): FirstBootClients {
   return {
     onDataNode: (script) => runScript(connection.machine(connection.env.dataPlane.node), script),
     consul() {
@@ -49,7 +52,7 @@ const VOLUMES = [
  * deploy renews it.
  */
 const PERMIT_VALIDITY = Duration.hours(6);
-const STATES = ["data", "permitted", "empty"];
+const VOLUME_STATES = ["data", "permitted", "empty"];
 
 /**
  * Writes a permit file that lets each empty volume be initialized. Safe to repeat: the record in Consul is written
@@ -60,7 +63,7 @@ const STATES = ["data", "permitted", "empty"];
  */
 export async function permitFirstBoot(
   env: Environment,
-  systems: VolumeSystems,
+  systems: FirstBootClients,
   { resumed = false }: { readonly resumed?: boolean } = {},
 ): Promise<string> {
   const { node, initializeEmptyVolumes } = env.dataPlane;
@@ -81,7 +84,7 @@ export async function permitFirstBoot(
     (empty.length > 0 && withData.length > 0 && `${withData[0]} has data`) ||
     (await findCutoverKey(env, systems)) ||
     // A resumed deploy registers the later jobs even if those with volumes have never started.
-    ((empty.length > 0 || !resumed) && (await findLaterJob(systems)));
+    ((empty.length > 0 || !resumed) && (await findDeployedStatelessJob(systems)));
   if (evidence) throw lostVolumeError(env, blank, evidence);
   const writePermit = (folder: string): string =>
     `echo $(($(date +%s) + ${PERMIT_VALIDITY.seconds})) >${quoted(`${folder}/${FIRST_BOOT_PERMIT}`)}`;
@@ -92,7 +95,7 @@ export async function permitFirstBoot(
 
 async function inspectVolumes(
   env: Environment,
-  { onDataNode }: VolumeSystems,
+  { onDataNode }: FirstBootClients,
 ): Promise<{ readonly folder: string; readonly state: string }[]> {
   const { volumesRoot, name } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
   const folders = VOLUMES.map(({ job }) => volumeFolder(volumesRoot, hostVolume(job)));
@@ -107,7 +110,7 @@ else echo ${job}=empty; fi`,
     ).join("\n"),
   );
   return VOLUMES.map(({ job }, at) => {
-    const state = STATES.find((one) => lines.includes(`${job}=${one}`));
+    const state = VOLUME_STATES.find((one) => lines.includes(`${job}=${one}`));
     if (state) return { folder: folders[at], state };
     throw new ProblemError(
       "volume-unreadable",
@@ -122,7 +125,7 @@ else echo ${job}=empty; fi`,
  * Returns evidence of an earlier boot if the cutover stack's Consul key exists. Environments deployed by earlier
  * releases, or by cdktf alone, have no first-boot record.
  */
-async function findCutoverKey(env: Environment, { consul }: VolumeSystems): Promise<string | undefined> {
+async function findCutoverKey(env: Environment, { consul }: FirstBootClients): Promise<string | undefined> {
   const { workerOwner } = kvPaths(env.nomad.namespace);
   return (await consul().read(workerOwner)) && `Consul has the cutover stack's key ${workerOwner}`;
 }
@@ -131,7 +134,7 @@ async function findCutoverKey(env: Environment, { consul }: VolumeSystems): Prom
  * Returns evidence of an earlier boot if a stateless job is known, since those are deployed after the two jobs with
  * volumes.
  */
-async function findLaterJob({ knownJobs }: VolumeSystems): Promise<string | undefined> {
+async function findDeployedStatelessJob({ knownJobs }: FirstBootClients): Promise<string | undefined> {
   const known = await knownJobs();
   const later = Object.values(JOBS).find((job) => !STATEFUL_JOBS.includes(job) && known.includes(job));
   return later && `${later} was deployed`;
@@ -144,7 +147,7 @@ function lostVolumeError(env: Environment, empty: readonly string[], evidence: s
     { node, empty, evidence },
     `${empty.join(" and ")} on ${node} ${empty.length === 1 ? "is" : "are"} empty, but this is not the first boot: ${evidence}.\n` +
       `The disk is not mounted or was lost. Nothing was initialized.\n` +
-      `Fix: mount the disk, or restore a backup: ${gvfxFor(env.name)} data restore --in-place --confirm ${env.name}\n` +
+      `Fix: mount the disk, or restore a backup: ${gvfxInvocation(env.name)} data restore --in-place --confirm ${env.name}\n` +
       `To start without data on purpose, set dataPlane.initializeEmptyVolumes to true for one deploy.`,
   );
 }

@@ -6,14 +6,14 @@ import { UnexpectedResponse } from "../../systems/http";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { pluralize } from "../../command/format";
 import { HcpClient } from "../../systems/hcp";
 import { findFormerStates, findLeftoverStateFiles } from "../../systems/terraform/former-states";
 import { initializeHcp } from "./init";
 import { moveStates } from "./move";
 import { hostTokenVariable } from "../../systems/terraform/token";
-import { wantedWorkspaces, type HcpBackend } from "./wanted";
+import { desiredWorkspaces, type HcpBackend } from "./desired-workspaces";
 
 export interface HcpDependencies extends CommandIo {
   /** Creates the API client. @default an HTTPS client for the backend's hostname */
@@ -67,11 +67,11 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
           client: client(backend, token),
           project: backend.project,
           agentPool,
-          workspaces: wantedWorkspaces(env, backend),
+          workspaces: desiredWorkspaces(env, backend),
           variables: { ...variables, CONSUL_HTTP_TOKEN: readConsulToken(variables, task.readFile) },
           dryRun: plan,
           say: write,
-        }).catch(refusedTo(backend));
+        }).catch(createAuthErrorHandler(backend));
         for (const { workspace, variable } of missing)
           write(
             `missing in ${workspace}: ${variable.key} (${variable.purpose}): set ${variable.from.join(" or ")}, and run this again`,
@@ -101,7 +101,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
       run(async (task, { from }: { readonly from?: string }) => {
         const { env, write } = task;
         const { backend, token } = login(task, "may write states");
-        const gvfx = gvfxFor(env.name);
+        const gvfx = gvfxInvocation(env.name);
         const states = findFormerStates(env, from);
         await moveStates({
           client: client(backend, token),
@@ -109,7 +109,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
           states,
           init: `${gvfx} hcp init --agent-pool <name>`,
           say: write,
-        }).catch(refusedTo(backend));
+        }).catch(createAuthErrorHandler(backend));
         if (states.length === 0) write("no local state files are left to move");
         const left = findLeftoverStateFiles(env, from);
         if (left.length > 0)
@@ -122,7 +122,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
   return command;
 }
 
-function refusedTo({ organization }: HcpBackend): (error: unknown) => never {
+function createAuthErrorHandler({ organization }: HcpBackend): (error: unknown) => never {
   return (error) => {
     if (error instanceof UnexpectedResponse && [401, 403, 404].includes(error.status))
       throw new Error(

@@ -3,13 +3,13 @@
  * safe to repeat.
  */
 import type { HcpClient, Workspace } from "../../systems/hcp";
-import { SETTINGS, type WantedVariable, type WantedWorkspace } from "./wanted";
+import { WORKSPACE_SETTINGS, type DesiredVariable, type DesiredWorkspace } from "./desired-workspaces";
 
 export interface InitOptions {
   readonly client: Pick<HcpClient, keyof HcpClient>;
   readonly project: string;
   readonly agentPool: string;
-  readonly workspaces: readonly WantedWorkspace[];
+  readonly workspaces: readonly DesiredWorkspace[];
   /** The operator's environment variables, which supply the values of workspace variables. */
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Reports the changes without making them. */
@@ -18,11 +18,11 @@ export interface InitOptions {
   readonly say: (line: string) => void;
 }
 
-export interface Initialized {
+export interface HcpInitResult {
   /** Number of changes made, or planned in a dry run. */
   readonly changes: number;
   /** Required workspace variables for which no value was provided. */
-  readonly missing: readonly { readonly workspace: string; readonly variable: WantedVariable }[];
+  readonly missing: readonly { readonly workspace: string; readonly variable: DesiredVariable }[];
 }
 
 /**
@@ -38,7 +38,7 @@ export async function initializeHcp({
   variables,
   dryRun,
   say,
-}: InitOptions): Promise<Initialized> {
+}: InitOptions): Promise<HcpInitResult> {
   let changes = 0;
   const change = async <T>(line: string, work: () => Promise<T>): Promise<T | undefined> => {
     changes += 1;
@@ -62,7 +62,7 @@ export async function initializeHcp({
   const sharedByProject = new Set<string>();
   for (const { name, readers } of workspaces) {
     const known = await client.workspace(name);
-    const settings = { ...SETTINGS, "agent-pool-id": poolId };
+    const settings = { ...WORKSPACE_SETTINGS, "agent-pool-id": poolId };
     if (!known) {
       const id = await change(`workspace ${name} is created`, () =>
         client.createWorkspace({ name, ...settings }, projectId!),
@@ -71,7 +71,7 @@ export async function initializeHcp({
       continue;
     }
     ids.set(name, known.id);
-    const different = differences(known, poolId, projectId);
+    const different = describeWorkspaceDrift(known, poolId, projectId);
     if (known.attributes["project-remote-state"] === true) {
       if (readers.length > 0) sharedByProject.add(name);
       else
@@ -86,7 +86,7 @@ export async function initializeHcp({
   }
 
   const shared = await client.sharedVariables(projectId);
-  const missing: { workspace: string; variable: WantedVariable }[] = [];
+  const missing: { workspace: string; variable: DesiredVariable }[] = [];
   for (const { name, readers, triggeredBy, variables: wanted } of workspaces) {
     const id = ids.get(name);
     const nameOf = (other: string): string => [...ids].find(([, known]) => known === other)?.[0] ?? other;
@@ -118,8 +118,8 @@ export async function initializeHcp({
           client.removeTrigger(trigger),
         );
 
-    const there = [...shared, ...(id === undefined ? [] : await client.variables(id))];
-    for (const variable of wanted.filter(({ key }) => !there.includes(key))) {
+    const existingKeys = [...shared, ...(id === undefined ? [] : await client.variables(id))];
+    for (const variable of wanted.filter(({ key }) => !existingKeys.includes(key))) {
       const value = variable.from.map((from) => variables[from]?.trim()).find(Boolean);
       if (value === undefined) missing.push({ workspace: name, variable });
       else
@@ -132,13 +132,13 @@ export async function initializeHcp({
 }
 
 /** Describes each workspace setting that differs from the desired value. */
-function differences(
+function describeWorkspaceDrift(
   { attributes, projectId, agentPoolId }: Workspace,
   poolId: string,
   wantedProject: string | undefined,
 ): string[] {
   return [
-    ...Object.entries(SETTINGS).flatMap(([key, value]) =>
+    ...Object.entries(WORKSPACE_SETTINGS).flatMap(([key, value]) =>
       attributes[key] === value ? [] : [`${key} ${String(attributes[key] ?? "not set")} to ${String(value)}`],
     ),
     ...(agentPoolId === poolId ? [] : ["another agent pool"]),

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { parseJson } from "../../command/json";
 import { pluralize } from "../../command/format";
 import { HcpError, type HcpClient } from "../../systems/hcp";
-import { MOVED, type FormerState } from "../../systems/terraform/former-states";
+import { MOVED_STATE_SUFFIX, type FormerState } from "../../systems/terraform/former-states";
 import { UserError } from "../../command/errors";
 
 const stateSchema = z.object({
@@ -30,7 +30,7 @@ export interface MoveOptions {
   readonly say: (line: string) => void;
 }
 
-interface Look extends FormerState {
+interface StateMovePlan extends FormerState {
   readonly workspace: string;
   readonly id: string;
   readonly text: string;
@@ -45,16 +45,16 @@ interface Look extends FormerState {
  * reported stay moved
  */
 export async function moveStates({ client, workspacePrefix, states, init, say }: MoveOptions): Promise<void> {
-  const looks = await Promise.all(
+  const plans = await Promise.all(
     states.map((former) =>
-      look(former, `${workspacePrefix}-${former.stack}`, client, init).catch((error: unknown) =>
+      planStateMove(former, `${workspacePrefix}-${former.stack}`, client, init).catch((error: unknown) =>
         error instanceof UserError ? error : Promise.reject(error),
       ),
     ),
   );
-  const refused = looks.filter((one) => one instanceof UserError);
+  const refused = plans.filter((one) => one instanceof UserError);
   if (refused.length > 0) throw new Error(`nothing was moved:\n${refused.map(({ message }) => message).join("\n")}`);
-  for (const { stack, file, workspace, id, text, state, there } of looks as Look[]) {
+  for (const { stack, file, workspace, id, text, state, there } of plans as StateMovePlan[]) {
     if (there === undefined) {
       await client.writeState(id, text, state).catch((error: unknown) => {
         if (!(error instanceof HcpError) || error.status !== 409) throw error;
@@ -64,23 +64,23 @@ export async function moveStates({ client, workspacePrefix, states, init, say }:
         );
       });
       const now = readState(await client.state(id));
-      if (!now || now.lineage !== state.lineage || !sameContent(now, state))
+      if (!now || now.lineage !== state.lineage || !hasSameContent(now, state))
         throw new Error(
           `workspace ${workspace} did not return the uploaded state; ${file} remains authoritative.\n` +
             `Fix: check the workspace's states in HCP Terraform, and run this again`,
         );
     }
-    renameSync(file, file + MOVED);
+    renameSync(file, file + MOVED_STATE_SUFFIX);
     say(`${stack}: ${there ?? `${pluralize(state.resources.length, "resource")} moved to workspace ${workspace}`}`);
   }
 }
 
-async function look(
+async function planStateMove(
   former: FormerState,
   workspace: string,
   client: MoveOptions["client"],
   init: string,
-): Promise<Look> {
+): Promise<StateMovePlan> {
   const { file } = former;
   const text = readFileSync(file, "utf8");
   const state = readState(text);
@@ -102,7 +102,7 @@ async function look(
     id,
     text,
     state,
-    there: current === undefined ? undefined : compared(state, readState(current), file, workspace, init),
+    there: current === undefined ? undefined : compareStates(state, readState(current), file, workspace, init),
   };
 }
 
@@ -111,7 +111,7 @@ async function look(
  * @returns a message if no upload is needed, or undefined if the workspace has an older serial of the same lineage
  * @throws UserError if the two states conflict
  */
-function compared(
+function compareStates(
   state: State,
   current: State | undefined,
   file: string,
@@ -119,11 +119,11 @@ function compared(
   init: string,
 ): string | undefined {
   // Compare content first, because Terraform's own state migration starts a new lineage.
-  if (current && sameContent(state, current)) return `workspace ${workspace} already has this state`;
+  if (current && hasSameContent(state, current)) return `workspace ${workspace} already has this state`;
   if (current?.lineage !== state.lineage || current.serial === state.serial)
     throw new UserError(
       `workspace ${workspace} holds a different state from ${file}, so neither was overwritten.\n` +
-        `  Fix: if the workspace's state is correct, mv ${file} ${file}${MOVED}; ` +
+        `  Fix: if the workspace's state is correct, mv ${file} ${file}${MOVED_STATE_SUFFIX}; ` +
         `if the file is correct, delete the workspace in HCP Terraform, recreate it (${init}), and run this again`,
     );
   return current.serial > state.serial
@@ -135,5 +135,5 @@ function readState(text: string | undefined): State | undefined {
   return stateSchema.safeParse(text === undefined ? undefined : parseJson(text)).data;
 }
 
-const sameContent = (one: State, other: State): boolean =>
+const hasSameContent = (one: State, other: State): boolean =>
   isDeepStrictEqual([one.resources, one.outputs], [other.resources, other.outputs]);

@@ -18,21 +18,21 @@ import type { Connection } from "../../systems/connection";
 import type { RegistryClient } from "../../systems/registry";
 import { openRegistry } from "../../systems/registry-access";
 import { run as runProgram } from "../../systems/run";
-import { lockFileOf, updateLock } from "../../systems/image-lock";
+import { imageLockPath, updateImageLock } from "../../systems/image-lock";
 import { requirePlatform } from "./platform";
 import { pushImage, type PushOptions } from "./push";
-import { homeOf } from "./reference";
+import { parseImageLocation } from "./reference";
 import { revisionTag } from "./revision";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 /** Maps each of the app's image roles to its name in images/build.mjs. */
-const APP: Readonly<Record<"backend" | "frontend" | "rlService", string>> = {
+const APP_IMAGE_NAMES: Readonly<Record<"backend" | "frontend" | "rlService", string>> = {
   backend: "backend",
   frontend: "frontend",
   rlService: "rl-service",
 };
-type AppRole = keyof typeof APP;
-const APP_ROLES = Object.keys(APP) as AppRole[];
+type AppRole = keyof typeof APP_IMAGE_NAMES;
+const APP_ROLES = Object.keys(APP_IMAGE_NAMES) as AppRole[];
 
 export interface ImagesDependencies extends CommandIo {
   /** The Docker client. @default the local Docker daemon */
@@ -62,7 +62,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
     engine = new Engine(),
     tagOf = revisionTag,
     wait = async (ms) => void (await pause(ms)),
-    registry = operatorRegistry,
+    registry = openRegistryAsOperator,
     build = (args, onLine) =>
       runProgram(process.execPath, [resolveSourceFile("images/build.mjs"), ...args], { onLine }),
   } = io;
@@ -78,7 +78,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
   const command = declareExitCodes(new Command("images"), { onError: EXIT.failed }).description(
     "build and push images, and pin their digests",
   );
-  const sourced = (of: Command): Command =>
+  const addSourceOptions = (of: Command): Command =>
     of
       .requiredOption("--source <checkout>", "the app's checkout; its commit is the tag")
       .addOption(new Option("--only <role...>", "only these images").choices(APP_ROLES))
@@ -86,8 +86,8 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
 
   /** Writes the digests to the lock file, and prints them with the next step. */
   const pin = ({ env, write }: CommandContext, entries: ReadonlyMap<ImageRole, LockedImage>): void => {
-    const file = lockFileOf(env);
-    const changed = updateLock(file, entries);
+    const file = imageLockPath(env);
+    const changed = updateImageLock(file, entries);
     const pinned = [...entries].map(([role, { digest, source }]) => [
       role,
       `${env.images[role]}@${digest}`,
@@ -101,7 +101,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
     );
   };
 
-  sourced(command.command("build"))
+  addSourceOptions(command.command("build"))
     .description("build the app's images from a checkout, tagged by its commit")
     .option("--ca-file <file>", "CA certificates for package downloads behind a TLS-intercepting proxy")
     .option("--build-arg <KEY=value...>", "TORCH=cpu, FONTS=system, a base image, UV_SYNC_ARGS, UV_VERSION")
@@ -111,7 +111,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
         const folder = absolute(source!);
         const tag = tagOf(folder, { allowDirty, now: now() });
         const catalog = JSON.stringify({ gold: env.markets.gold, crypto: env.markets.crypto });
-        const roles = only.map((role) => APP[role]).join(",");
+        const roles = only.map((role) => APP_IMAGE_NAMES[role]).join(",");
         await build(
           [
             ...["--source", folder, "--tag", tag, "--only", roles, "--catalog", catalog],
@@ -124,7 +124,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
         for (const role of only) {
           const { status, stderr } = await engine.call([
             "tag",
-            `tv-goldviewfx-${APP[role]}:${tag}`,
+            `tv-goldviewfx-${APP_IMAGE_NAMES[role]}:${tag}`,
             `${env.images[role]}:${tag}`,
           ]);
           if (status !== 0) throw new Error(`the built image of ${role} is not in the Docker daemon: ${stderr.trim()}`);
@@ -133,7 +133,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
       }),
     );
 
-  sourced(command.command("push"))
+  addSourceOptions(command.command("push"))
     .description("push the built images, verify them in the registry, and pin their digests")
     .addHelpText(
       "after",
@@ -159,10 +159,10 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
     .action(
       run(async (task, given: readonly string[]) => {
         const { env, connection } = task;
-        const wanted = given.map((text) => wantedOf(text));
+        const wanted = given.map((text) => parseRoleAndTag(text));
         const found = await Promise.all(
           wanted.map(async ({ role, tag }) => {
-            const { host, repository } = homeOf(env.images[role]);
+            const { host, repository } = parseImageLocation(env.images[role]);
             const client = registry(connection, host);
             const digest = await client.digest(repository, tag);
             return { role, tag, digest, platforms: digest ? await client.platforms(repository, digest) : undefined };
@@ -210,7 +210,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
               `set images.${role} of the environment to a repository of your own registry (${env.images.registry.host}) first`,
           );
         const platform = nodePlatform(env);
-        const home = homeOf(origin);
+        const home = parseImageLocation(origin);
         // Pull by the platform-specific digest if possible: Docker may have cached another platform under the index
         // digest. If only Docker can log in to the source registry, it selects the platform itself.
         const platforms = await registry(task.connection, home.host)
@@ -233,7 +233,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
   return command;
 }
 
-function wantedOf(text: string): { readonly role: ImageRole; readonly tag: string } {
+function parseRoleAndTag(text: string): { readonly role: ImageRole; readonly tag: string } {
   const container = CONTAINER_KEYS.find((key) => key === text);
   const [role, tag = container && containerOf(container).tag, ...rest] = text.split("=");
   if (!tag || rest.length > 0)
@@ -243,6 +243,6 @@ function wantedOf(text: string): { readonly role: ImageRole; readonly tag: strin
   return { role: role as ImageRole, tag };
 }
 
-export function operatorRegistry({ env, credentials, variables }: Connection, host: string): RegistryClient {
+export function openRegistryAsOperator({ env, credentials, variables }: Connection, host: string): RegistryClient {
   return openRegistry(env, credentials(), variables, host);
 }

@@ -7,7 +7,7 @@ import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
 import type { Engine } from "../../systems/docker";
 import { requirePlatform } from "./platform";
-import { homeOf } from "./reference";
+import { parseImageLocation } from "./reference";
 
 export interface PushOptions {
   readonly engine: Pick<Engine, "call">;
@@ -19,11 +19,11 @@ export interface PushOptions {
 }
 
 /** Maximum number of push attempts, to survive a dropped connection or a registry restart. */
-const TRIES = 4;
-const FIRST_PAUSE_MS = 2_000;
+const MAX_PUSH_ATTEMPTS = 4;
+const INITIAL_RETRY_DELAY_MS = 2_000;
 
 /** Splits a tagged image reference into repository and tag. */
-function split(reference: string): readonly [repository: string, tag: string] {
+function splitTaggedReference(reference: string): readonly [repository: string, tag: string] {
   const at = reference.lastIndexOf(":");
   return [reference.slice(0, at), reference.slice(at + 1)];
 }
@@ -39,10 +39,10 @@ export async function pushImage(
   reference: string,
   { engine, registry, platform, say, wait }: PushOptions,
 ): Promise<LockedImage> {
-  const [repository, tag] = split(reference);
-  const home = homeOf(repository);
+  const [repository, tag] = splitTaggedReference(reference);
+  const home = parseImageLocation(repository);
   const client = registry(home.host);
-  const own = await repoDigests(engine, reference, repository);
+  const own = await readRepoDigests(engine, reference, repository);
   if (own === undefined)
     throw new Error(
       `${reference} is not in the local Docker daemon; build it first: gvfx images build --source <checkout>`,
@@ -57,16 +57,16 @@ export async function pushImage(
     requirePlatform(reference, (await client.platforms(home.repository, digest))?.keys(), platform);
     return { digest, source: tag };
   };
-  const there = await client.digest(home.repository, tag);
-  if (there !== undefined) {
-    if (own.includes(there)) {
+  const existingDigest = await client.digest(home.repository, tag);
+  if (existingDigest !== undefined) {
+    if (own.includes(existingDigest)) {
       say(`${reference}: already in the registry`);
-      return lockEntry(there);
+      return lockEntry(existingDigest);
     }
     throw new ProblemError(
       "tag-of-another-image",
       { repository, tag },
-      `${reference} is a different image in the registry (${there.slice(0, 19)}…). ` +
+      `${reference} is a different image in the registry (${existingDigest.slice(0, 19)}…). ` +
         `A tag is never moved, because jobs that use it would change unnoticed. ` +
         `Build from a new commit, or pin the registry's image: gvfx images resolve <role>=${tag}`,
     );
@@ -87,7 +87,7 @@ export async function pushImage(
  * Returns the digests that Docker has recorded for a local image in `repository`, or undefined if the image does not
  * exist locally.
  */
-async function repoDigests(
+async function readRepoDigests(
   engine: PushOptions["engine"],
   reference: string,
   repository: string,
@@ -112,12 +112,12 @@ export async function pushWithRetries(
     const digest = /digest: (sha256:[0-9a-f]{64})/.exec(output)?.[1];
     if (status === 0 && digest) return digest;
     const why = (stderr || output).trim().split("\n").at(-1) ?? `status ${status}`;
-    if (tries === TRIES || /denied|unauthorized|authentication required/i.test(why))
+    if (tries === MAX_PUSH_ATTEMPTS || /denied|unauthorized|authentication required/i.test(why))
       throw new Error(
         `${reference} could not be pushed: ` +
-          `${why}${/denied|unauthorized|authentication required/i.test(why) ? `; log in: docker login ${homeOf(reference).host}` : `, ${TRIES} times`}`,
+          `${why}${/denied|unauthorized|authentication required/i.test(why) ? `; log in: docker login ${parseImageLocation(reference).host}` : `, ${MAX_PUSH_ATTEMPTS} times`}`,
       );
-    const pause = FIRST_PAUSE_MS * 2 ** (tries - 1);
+    const pause = INITIAL_RETRY_DELAY_MS * 2 ** (tries - 1);
     say(`${reference}: ${why}; retrying in ${pause / 1_000} s (uploaded layers are not sent again)`);
     await wait(pause);
   }

@@ -1,7 +1,7 @@
 /** Splits an image name into its registry host and repository. */
 import { DOCKER_HUB, registryName } from "../../systems/registry";
 
-export interface Home {
+export interface ImageLocation {
   /** The registry's host, including any port, as RegistryClient expects it. */
   readonly host: string;
   /** The repository path, without the host. */
@@ -12,7 +12,7 @@ export interface Home {
  * Parses an image name by Docker's rules: "postgres" means docker.io's library/postgres, and a first component with a
  * dot or a port is a registry.
  */
-export function homeOf(image: string): Home {
+export function parseImageLocation(image: string): ImageLocation {
   const [first, ...rest] = image.split("/");
   const named = rest.length > 0 && (/[.:]/.test(first) || first === "localhost");
   const [host, repository] = named ? [registryName(first), rest.join("/")] : [DOCKER_HUB, image];

@@ -8,9 +8,9 @@ import { pluralize } from "../../command/format";
  * @returns its output, or undefined if it exits with an error
  * @throws Error if git cannot be started
  */
-export type Git = (folder: string, args: readonly string[]) => string | undefined;
+export type RunGit = (folder: string, args: readonly string[]) => string | undefined;
 
-export const git: Git = (folder, args) => {
+export const runGit: RunGit = (folder, args) => {
   const { error, status, stdout } = spawnSync("git", ["-C", folder, ...args], { encoding: "utf8" });
   if (error)
     throw new Error(
@@ -27,7 +27,7 @@ export const git: Git = (folder, args) => {
  */
 export function revisionTag(
   folder: string,
-  { allowDirty, now, ask = git }: { readonly allowDirty: boolean; readonly now: Date; readonly ask?: Git },
+  { allowDirty, now, ask = runGit }: { readonly allowDirty: boolean; readonly now: Date; readonly ask?: RunGit },
 ): string {
   const head = ask(folder, ["rev-parse", "HEAD"]);
   if (head === undefined)

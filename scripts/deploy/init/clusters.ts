@@ -1,7 +1,7 @@
 /** Turns the agents that were found on the nodes into the environment's `consul` and `nomad` sections. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { EnvironmentFile } from "../../../environments/schema";
-import { inTailnet, machineName } from "../../../environments/schema/fields";
+import { isTailnetAddress, machineName } from "../../../environments/schema/fields";
 import { Size } from "../../../contracts/units";
 import { DEFAULT_RESERVED } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";
@@ -9,7 +9,7 @@ import type { ConsulAgent, NodeFacts, NomadAgent } from "../../systems/node-agen
 import { matchDevices } from "./devices";
 import type { Device, Tailnet } from "./tailnet";
 
-export interface FoundNode extends NodeFacts {
+export interface DiscoveredNode extends NodeFacts {
   readonly device: Device;
 }
 
@@ -17,7 +17,7 @@ export interface FoundNode extends NodeFacts {
  * Returns the node's name for the environment file: its Consul node name, because the worker's lease is a session on
  * that node, or else its tailnet name.
  */
-export function nodeName({ consul, device }: FoundNode): string {
+export function nodeName({ consul, device }: DiscoveredNode): string {
   return machineName("").safeParse(consul?.Config.NodeName).data ?? device.name;
 }
 
@@ -25,7 +25,7 @@ export function nodeName({ consul, device }: FoundNode): string {
  * Returns the value that all nodes share.
  * @throws UserError if they differ, because an environment has one value for all nodes
  */
-export function commonValue<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
+export function requireSameValue<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
   if (new Set(values.map(([, value]) => value)).size === 1) return values[0][1];
   throw new UserError(
     `The machines differ in ${what}: ${values.map(([node, value]) => `${node} has ${value}`).join(", ")}. An environment has one for all.\n` +
@@ -37,10 +37,10 @@ export function commonValue<T>(what: string, values: readonly (readonly [node: s
  * Returns the Consul servers' tailnet addresses, or undefined if no agent was found or a server has no known tailnet
  * address.
  */
-export function findConsulServers(nodes: readonly FoundNode[]): string[] | undefined {
+export function findConsulServers(nodes: readonly DiscoveredNode[]): string[] | undefined {
   const peers = [...new Set(nodes.flatMap(({ consul }) => consul?.peers ?? []))];
   const servers = peers.map((peer) => nodes.find(({ consul }) => consul?.Member.Addr === peer)?.device.address ?? peer);
-  return servers.length > 0 && servers.every(inTailnet) ? servers.sort() : undefined;
+  return servers.length > 0 && servers.every(isTailnetAddress) ? servers.sort() : undefined;
 }
 
 /**
@@ -48,12 +48,12 @@ export function findConsulServers(nodes: readonly FoundNode[]): string[] | undef
  * @param agents every Consul agent that was queried, including those on the nodes
  */
 export function consulSection(
-  nodes: readonly FoundNode[],
+  nodes: readonly DiscoveredNode[],
   servers: readonly string[],
   agents: readonly ConsulAgent[],
 ): NonNullable<EnvironmentFile["consul"]> {
   const common = (what: string, read: (agent: ConsulAgent) => string): string =>
-    commonValue(
+    requireSameValue(
       `Consul's ${what}`,
       agents.map((agent) => [agent.Config.NodeName, read(agent)]),
     );
@@ -76,7 +76,7 @@ export function consulSection(
 }
 
 /** Lists the changes that the operator must make in Consul. `gvfx doctor` prints the exact settings. */
-export function consulNotes(nodes: readonly FoundNode[], agents: readonly ConsulAgent[]): string[] {
+export function consulNotes(nodes: readonly DiscoveredNode[], agents: readonly ConsulAgent[]): string[] {
   const open = agents.filter(
     ({ DebugConfig }) => !DebugConfig.ACLsEnabled || DebugConfig.ACLResolverSettings.ACLDefaultPolicy !== "deny",
   );
@@ -99,18 +99,18 @@ export function consulNotes(nodes: readonly FoundNode[], agents: readonly Consul
   ];
 }
 
-type NomadNode = FoundNode & { readonly nomad: NomadAgent };
+type NomadNode = DiscoveredNode & { readonly nomad: NomadAgent };
 
-export function withNomad(nodes: readonly FoundNode[]): NomadNode[] {
+export function filterNomadNodes(nodes: readonly DiscoveredNode[]): NomadNode[] {
   return nodes.filter((node): node is NomadNode => node.nomad !== undefined);
 }
 
 /**
  * Returns the node's existing Nomad reservations that exceed the platform's defaults, or undefined if there are none.
  */
-export function keepReservations({
+export function reservationsAboveDefaults({
   nomad,
-}: FoundNode): { cpuMhz?: number; memory?: string; disk?: string } | undefined {
+}: DiscoveredNode): { cpuMhz?: number; memory?: string; disk?: string } | undefined {
   const { CPU = 0, MemoryMB = 0, DiskMB = 0 } = nomad?.Client?.Reserved ?? {};
   const larger = (mib: number, usual: string): string | undefined =>
     mib > Size.parse(usual).mib ? `${mib}MiB` : undefined;
@@ -122,7 +122,7 @@ export function keepReservations({
   return Object.values(reserved).some(Boolean) ? reserved : undefined;
 }
 
-export interface FoundNomad {
+export interface DiscoveredNomadCluster {
   readonly region: string;
   readonly datacenter: string;
   readonly dataDir: string;
@@ -133,11 +133,14 @@ export interface FoundNomad {
 }
 
 /** Summarizes the Nomad cluster that already runs on the nodes. Returns undefined if no node runs Nomad. */
-export function findNomad(nodes: readonly FoundNode[], tailnet: Tailnet): FoundNomad | undefined {
-  const found = withNomad(nodes);
+export function findNomadCluster(
+  nodes: readonly DiscoveredNode[],
+  tailnet: Tailnet,
+): DiscoveredNomadCluster | undefined {
+  const found = filterNomadNodes(nodes);
   if (found.length === 0) return undefined;
   const common = (what: string, key: "Region" | "DataDir"): string =>
-    commonValue(
+    requireSameValue(
       `Nomad's ${what}`,
       found.map(({ device, nomad }) => [device.name, nomad[key]]),
     );
@@ -147,7 +150,10 @@ export function findNomad(nodes: readonly FoundNode[], tailnet: Tailnet): FoundN
       const devices = matchDevices(tailnet, Name.replace(/\.local$/, "")).filter(
         ({ expired, shared }) => !expired && !shared,
       );
-      return { Name, address: inTailnet(Address) ? Address : devices.length === 1 ? devices[0].address : undefined };
+      return {
+        Name,
+        address: isTailnetAddress(Address) ? Address : devices.length === 1 ? devices[0].address : undefined,
+      };
     })
     .filter(({ address }) => !nodes.some(({ device }) => device.address === address));
   return {

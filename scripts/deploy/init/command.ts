@@ -1,11 +1,11 @@
 /** `gvfx init`: writes the environment file. It changes no machine and overwrites no file. */
 import { lstatSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { documentationValues, leadsNowhere } from "../../../environments/documentation";
-import { checkLocalFile, localFileOf, requireFreeName } from "../../../environments/load";
+import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
+import { checkLocalFile, localEnvironmentFileName, requireFreeName } from "../../../environments/load";
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import { EnvironmentError } from "../../../environments/parse";
-import { IN_CHECKOUT, mustBeRoot } from "../../../environments/place";
+import { IN_CHECKOUT, rejectCheckoutSubdirectory } from "../../../environments/source-root";
 import type { Environment, EnvironmentFile } from "../../../environments/schema";
 import { label } from "../../../environments/schema/fields";
 import { runAction } from "../../command/action";
@@ -14,21 +14,21 @@ import { resolveIo, type CommandIo, type ResolvedIo } from "../../command/io";
 import { promptLine } from "../../command/terminal";
 import { readCredentials, withoutCredentials } from "../../systems/credentials";
 import { runScript } from "../../systems/ssh";
-import { machineReport, type RunProgram } from "../preview/machine";
-import { discover, type Sources } from "./discover";
+import { checkPrerequisites, type RunProgram } from "../preview/prerequisites";
+import { discoverEnvironment, type DiscoverySources } from "./discover";
 import { sshKeyscan } from "./host-keys";
 import { fitMemoryLimits } from "./memory";
 import { applyOverrides, parseOverride, type Override } from "./overrides";
 import { Interview, QUESTIONS, type Answers, type Prompt } from "./questions";
 import { download } from "./releases";
-import { renderSource } from "./source";
+import { renderEnvironmentSource } from "./source";
 import { formatSummary } from "./summary";
 import { tailscaleCli } from "./tailnet";
 
 /** Timeout of each SSH script. The slowest one searches a home folder for the app's checkout. */
 const SCRIPT_TIMEOUT_MS = 90_000;
 
-export interface InitDependencies extends CommandIo, Partial<Sources> {
+export interface InitDependencies extends CommandIo, Partial<DiscoverySources> {
   /** Asks the operator a question. @default a terminal prompt if standard input is a TTY */
   readonly prompt?: Prompt;
   /** Runs a program, to check which prerequisites are installed. @default starts a real process */
@@ -70,8 +70,8 @@ Needs Tailscale, and an SSH key for the machines. CONSUL_HTTP_TOKEN and NOMAD_TO
 async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDependencies): Promise<void> {
   const { name, set: overrides = [] } = options;
   const { variables } = io;
-  const path = localFileOf(name);
-  mustBeRoot();
+  const path = localEnvironmentFileName(name);
+  rejectCheckoutSubdirectory();
   if (lstatSync(path, { throwIfNoEntry: false }))
     throw new UserError(
       `${path} exists, and init overwrites no file.\nFix: edit it, move it away, or choose another --name`,
@@ -82,7 +82,7 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
   const notes: string[] = [];
   const { consulToken, consulCa } = readCredentials(variables, io.readFile);
   try {
-    const { file: found, memoryMib } = await discover({
+    const { file: found, memoryMib } = await discoverEnvironment({
       tailscale: tailscaleCli(withoutCredentials(variables)),
       keyScan: sshKeyscan,
       script: (target, script) =>
@@ -109,9 +109,9 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
     const limits = fitMemoryLimits(validate(name, build(overrides)), memoryMib);
     const file = build([...limits, ...overrides]);
     const environment = validate(name, file);
-    const source = renderSource(file, `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`);
+    const source = renderEnvironmentSource(file, `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`);
     writeFileSync(path, source, { flag: "wx" });
-    const { checks } = await machineReport(environment, variables, dependencies.run);
+    const { checks } = await checkPrerequisites(environment, variables, dependencies.run);
     io.write(formatSummary(path, environment, notes, checks, variables));
   } catch (error) {
     const flags = interview.typedFlags();
@@ -131,8 +131,8 @@ function validate(name: string, file: EnvironmentFile): Environment {
   };
   try {
     const environment = checkLocalFile(name, file);
-    const left = documentationValues(environment);
-    if (leadsNowhere(left)) refuse(left.map(({ path }) => `${path}: is a value of the shipped example`));
+    const left = findPlaceholders(environment);
+    if (hasClusterPlaceholders(left)) refuse(left.map(({ path }) => `${path}: is a value of the shipped example`));
     return environment;
   } catch (error) {
     if (!(error instanceof EnvironmentError)) throw error;

@@ -12,19 +12,19 @@ import type { Variables } from "../../command/io";
 import { parseList } from "../../command/options";
 import { SshFailure, type SshTarget } from "../../systems/ssh";
 import {
-  commonValue,
+  requireSameValue,
   consulNotes,
   consulSection,
   findConsulServers,
-  findNomad,
-  keepReservations,
+  findNomadCluster,
+  reservationsAboveDefaults,
   nodeName,
-  withNomad,
-  type FoundNode,
+  filterNomadNodes,
+  type DiscoveredNode,
 } from "./clusters";
 import { findDevice, formatDevices } from "./devices";
 import { confirmHostKeys, formatHostKeys, readHostKey, type KeyScan } from "./host-keys";
-import { checkoutScript, FIND_CHECKOUTS, parseCheckout, parseCheckouts, type Checkout } from "./legacy-facts";
+import { checkoutScript, FIND_CHECKOUTS_SCRIPT, parseCheckout, parseCheckouts, type Checkout } from "./legacy-facts";
 import { chooseMachines } from "./machines";
 import {
   consulServersScript,
@@ -39,14 +39,14 @@ import { readChecksum, sortVersions, type Download } from "./releases";
 import { readTailnet, type Tailnet, type TailscaleCli } from "./tailnet";
 
 /** The external systems that discovery reads. Tests can replace them. */
-export interface Sources {
+export interface DiscoverySources {
   readonly tailscale: TailscaleCli;
   readonly keyScan: KeyScan;
   readonly script: (target: SshTarget, script: string) => Promise<string[]>;
   readonly download: Download;
 }
 
-export interface Discovery extends Sources {
+export interface DiscoveryContext extends DiscoverySources {
   readonly name: string;
   readonly interview: Interview;
   readonly overrides: readonly Override[];
@@ -63,15 +63,20 @@ export interface Discovery extends Sources {
 }
 
 /** The tailnet tags that the migration plan specifies. Only one environment per tailnet can use them. */
-const PLAN_TAGS = { server: "tag:nomad-server", client: "tag:nomad-client", app: "tag:gvfx-app", db: "tag:gvfx-db" };
+const MIGRATION_PLAN_TAILNET_TAGS = {
+  server: "tag:nomad-server",
+  client: "tag:nomad-client",
+  app: "tag:gvfx-app",
+  db: "tag:gvfx-db",
+};
 
-export interface Discovered {
+export interface DiscoveryResult {
   readonly file: EnvironmentFile;
   /** Memory of each app node; undefined where it could not be read. */
   readonly memoryMib: readonly (number | undefined)[];
 }
 
-export async function discover(context: Discovery): Promise<Discovered> {
+export async function discoverEnvironment(context: DiscoveryContext): Promise<DiscoveryResult> {
   const { name, interview, variables, say } = context;
   interview.requireAnswerable(["nodes", "witness", "legacy", "registry"]);
   const tailnet = await readTailnet(context.tailscale);
@@ -86,8 +91,12 @@ export async function discover(context: Discovery): Promise<Discovered> {
   if (!context.acceptHostKeys) await confirmHostKeys(targets, interview);
 
   const nodes = await Promise.all(
-    machines.slice(0, 3).map(async ({ device }, i): Promise<FoundNode> => {
-      const lines = await logIn(context, targets[i], nodeScript(device.address, registry.split("/")[0], variables));
+    machines.slice(0, 3).map(async ({ device }, i): Promise<DiscoveredNode> => {
+      const lines = await runDiscoveryScript(
+        context,
+        targets[i],
+        nodeScript(device.address, registry.split("/")[0], variables),
+      );
       return { device, ...parseNodeFacts(device.name, lines) };
     }),
   );
@@ -118,14 +127,14 @@ export async function discover(context: Discovery): Promise<Discovered> {
     name,
     versions,
     nodes: [
-      { ...first, reserved: keepReservations(nodes[0]) },
-      { ...second, reserved: keepReservations(nodes[1]) },
+      { ...first, reserved: reservationsAboveDefaults(nodes[0]) },
+      { ...second, reserved: reservationsAboveDefaults(nodes[1]) },
     ],
     witness,
     tailnet: {
       controlServer: tailnet.controlServer,
       operators: [operator],
-      tags: name === DEFAULT_ENVIRONMENT ? PLAN_TAGS : undefined,
+      tags: name === DEFAULT_ENVIRONMENT ? MIGRATION_PLAN_TAILNET_TAGS : undefined,
       legacyIdentity: legacy.tagged || legacyNode ? undefined : "user",
     },
     consul: consul.section,
@@ -145,7 +154,7 @@ export async function discover(context: Discovery): Promise<Discovered> {
   return { file, memoryMib: nodes.slice(0, 2).map(({ memoryMib }) => memoryMib) };
 }
 
-async function logIn({ script }: Discovery, target: SshTarget, text: string): Promise<string[]> {
+async function runDiscoveryScript({ script }: DiscoveryContext, target: SshTarget, text: string): Promise<string[]> {
   try {
     return await script(target, text);
   } catch (error) {
@@ -161,9 +170,9 @@ async function logIn({ script }: Discovery, target: SshTarget, text: string): Pr
 }
 
 async function discoverConsul(
-  context: Discovery,
+  context: DiscoveryContext,
   tailnet: Tailnet,
-  nodes: readonly FoundNode[],
+  nodes: readonly DiscoveredNode[],
   from: SshTarget,
 ): Promise<{ section: NonNullable<EnvironmentFile["consul"]>; agents: ConsulAgent[] }> {
   const { interview, say } = context;
@@ -176,7 +185,7 @@ async function discoverConsul(
   if (!agents.some(({ Config }) => Config.Server)) {
     const server = parseConsulServer(
       from.name,
-      await logIn(context, from, consulServersScript(servers, context.variables)),
+      await runDiscoveryScript(context, from, consulServersScript(servers, context.variables)),
     );
     if (!server)
       throw new UserError(
@@ -196,17 +205,17 @@ async function discoverConsul(
 }
 
 async function discoverNomad(
-  { interview, say, note }: Discovery,
+  { interview, say, note }: DiscoveryContext,
   tailnet: Tailnet,
-  nodes: readonly FoundNode[],
+  nodes: readonly DiscoveredNode[],
 ): Promise<EnvironmentFile["nomad"]> {
-  const found = findNomad(nodes, tailnet);
+  const found = findNomadCluster(nodes, tailnet);
   if (!found) {
     say("Nomad: not running; foundation installs it");
     return undefined;
   }
   const { region, datacenter, dataDir, clients, unmatched } = found;
-  const where = withNomad(nodes).map(({ device }) => device.name);
+  const where = filterNomadNodes(nodes).map(({ device }) => device.name);
   say(
     `Nomad: runs on ${where.join(", ")}; region ${region}, datacenter ${datacenter}; other clients: ${[...clients, ...unmatched].join(", ") || "none"}`,
   );
@@ -225,12 +234,12 @@ async function discoverNomad(
  * Finds and inspects the app's checkout on the legacy host. The first deploy does not need it, so a missing checkout
  * only produces a note.
  */
-async function discoverCheckout(context: Discovery, target: SshTarget): Promise<Checkout | undefined> {
+async function discoverCheckout(context: DiscoveryContext, target: SshTarget): Promise<Checkout | undefined> {
   const onLegacy = (script: string): Promise<string[]> => context.script(target, script);
   const { interview, note, say } = context;
   let folder = interview.flags.legacyCheckout;
   if (folder === undefined) {
-    const found = parseCheckouts(await onLegacy(FIND_CHECKOUTS));
+    const found = parseCheckouts(await onLegacy(FIND_CHECKOUTS_SCRIPT));
     if (found.length !== 1) say(`Checkouts of the app on ${target.name}: ${found.join(", ") || "none found"}`);
     folder = found.length === 1 ? found[0] : await interview.askOptional("legacyCheckout");
   }
@@ -251,11 +260,11 @@ async function discoverCheckout(context: Discovery, target: SshTarget): Promise<
 }
 
 async function discoverVersions(
-  { download, overrides, releases, note }: Discovery,
-  nodes: readonly FoundNode[],
+  { download, overrides, releases, note }: DiscoveryContext,
+  nodes: readonly DiscoveredNode[],
   consulAgents: readonly ConsulAgent[],
 ): Promise<EnvironmentFile["versions"]> {
-  const architecture = commonValue(
+  const architecture = requireSameValue(
     "their architecture",
     nodes.map((node) => [node.device.name, node.architecture]),
   );
@@ -267,7 +276,7 @@ async function discoverVersions(
     const sha256 = set("sha256") ?? (await readChecksum(download, id, version, url));
     return { version, url: url === releaseUrl(id, version) ? undefined : url, sha256 };
   };
-  const running = sortVersions(withNomad(nodes).map(({ nomad }) => nomad.Version.Version));
+  const running = sortVersions(filterNomadNodes(nodes).map(({ nomad }) => nomad.Version.Version));
   const [nomad, consul] = await Promise.all([
     // Nomad cannot be downgraded, and a Consul client must not be newer than its servers.
     program("nomad", sortVersions([...running, DEFAULT_VERSIONS.nomad]).at(-1)!),
@@ -279,9 +288,9 @@ async function discoverVersions(
 }
 
 function imagesSection(
-  { note, overrides }: Discovery,
+  { note, overrides }: DiscoveryContext,
   registry: string,
-  nodes: readonly FoundNode[],
+  nodes: readonly DiscoveredNode[],
 ): EnvironmentFile["images"] {
   const [host] = registry.split("/");
   const path = nodes[0].registryCredentials ?? nodes[1].registryCredentials;

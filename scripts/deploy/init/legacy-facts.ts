@@ -5,14 +5,14 @@
 import { quoted } from "../../../contracts/shell";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { LEGACY_PID_FILES } from "../../../environments/schema/legacy-commands";
-import { inCheckout } from "../../systems/legacy/shell";
+import { wrapInCheckout } from "../../systems/legacy/shell";
 
-const MARKER = "scripts/daemonize-backend.sh";
+const CHECKOUT_MARKER_FILE = "scripts/daemonize-backend.sh";
 
 /** Shell script that prints `running <folder>` or `idle <folder>` for each checkout below the user's home. */
-export const FIND_CHECKOUTS = inCheckout(
+export const FIND_CHECKOUTS_SCRIPT = wrapInCheckout(
   ".",
-  String.raw`find "$HOME/" -maxdepth 5 \( -name node_modules -o -name Library -o -name '.?*' \) -prune -o -path '*/${MARKER}' -print 2>/dev/null |
+  String.raw`find "$HOME/" -maxdepth 5 \( -name node_modules -o -name Library -o -name '.?*' \) -prune -o -path '*/${CHECKOUT_MARKER_FILE}' -print 2>/dev/null |
 while IFS= read -r file; do
   folder=$(cd "$(dirname "$file")/.." && pwd)
   if kill -0 "$(cat "$folder/${LEGACY_PID_FILES.worker}" 2>/dev/null)" 2>/dev/null; then echo "running $folder"; else echo "idle $folder"; fi
@@ -21,16 +21,16 @@ done`,
 
 /** Returns the folders of the checkouts whose worker is running, or of all checkouts if none is. */
 export function parseCheckouts(lines: readonly string[]): string[] {
-  const running = valuesOf(lines, "running");
-  return running.length > 0 ? running : valuesOf(lines, "idle");
+  const running = valuesForKey(lines, "running");
+  return running.length > 0 ? running : valuesForKey(lines, "idle");
 }
 
 export function checkoutScript(folder: string): string {
-  return inCheckout(
+  return wrapInCheckout(
     ".",
     String.raw`cd ${quoted(folder)} 2>/dev/null || exit 0
 echo "folder $(pwd)"
-[ ! -f ${MARKER} ] || echo "app yes"
+[ ! -f ${CHECKOUT_MARKER_FILE} ] || echo "app yes"
 if [ -e .git ]; then
   echo "revision $(git rev-parse HEAD 2>/dev/null)"
   echo "repository $(git remote get-url origin 2>/dev/null | sed -E 's#^(https?://)[^/]*@#\1#')"
@@ -48,7 +48,7 @@ export interface Checkout {
 
 /** Parses the output of `checkoutScript`. Returns undefined if the folder is not a checkout of the app. */
 export function parseCheckout(lines: readonly string[]): Checkout | undefined {
-  const value = (key: string): string | undefined => valuesOf(lines, key)[0] || undefined;
+  const value = (key: string): string | undefined => valuesForKey(lines, key)[0] || undefined;
   const [folder, repository, revision, schema] = ["folder", "repository", "revision", "schema"].map(value);
   if (!folder || !value("app")) return undefined;
   const [, host, port = "5432", database] = /^([\w.-]+)(?::(\d+))?\/([\w-]+)$/.exec(value("database") ?? "") ?? [];
@@ -64,6 +64,6 @@ export function parseCheckout(lines: readonly string[]): Checkout | undefined {
   };
 }
 
-function valuesOf(lines: readonly string[], key: string): string[] {
+function valuesForKey(lines: readonly string[], key: string): string[] {
   return lines.filter((line) => line.startsWith(`${key} `)).map((line) => line.slice(key.length + 1));
 }

@@ -15,7 +15,7 @@ export interface Machine {
 }
 
 /** Path of each machine's section in the environment file: the two app nodes, the witness and the legacy host. */
-const PATHS: readonly Path[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
+const MACHINE_FIELD_PATHS: readonly Path[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
 
 /**
  * @param localUser the SSH user for the legacy host, if that is this machine
@@ -49,7 +49,8 @@ export async function chooseMachines(
   chosen.push({ ...legacy, user: legacy.user ?? (legacy.device.self ? localUser : undefined) });
   const sshUser = chosen.every(({ user }) => user) ? "" : await interview.ask("sshUser");
   return chosen.map(({ device, ...given }, i) => {
-    const set = (field: string): string | undefined => findOverride(overrides, [...PATHS[i], "ssh", field]);
+    const set = (field: string): string | undefined =>
+      findOverride(overrides, [...MACHINE_FIELD_PATHS[i], "ssh", field]);
     const number = Number(set("port") ?? given.port ?? 22);
     if (!(Number.isInteger(number) && number >= 1 && number <= 65_535))
       throw new UserError(`The SSH port of ${device.name} is not valid.\nFix: give a number from 1 to 65535`);

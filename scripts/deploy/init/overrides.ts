@@ -1,7 +1,7 @@
 /** Implements `--set path=value`, which overrides any field of the environment file before validation. */
 import { InvalidArgumentError } from "commander";
 import type { EnvironmentFile } from "../../../environments/schema";
-import { formatPath, isGroup, valueAt, type Path } from "../../../environments/schema/paths";
+import { formatPath, isNonArrayObject, valueAt, type Path } from "../../../environments/schema/paths";
 import { withDefaults } from "../../../environments/with-defaults";
 import { UserError } from "../../command/errors";
 import { parseJson } from "../../command/json";
@@ -15,7 +15,7 @@ export interface Override {
 /**
  * Matches the objects whose defaults are replaced, not merged, once the file sets them (environments/with-defaults.ts).
  */
-const REPLACED_GROUP = /^(resources\.\w+|legacy\.commands)$/;
+const GROUP_WITHOUT_MERGED_DEFAULTS = /^(resources\.\w+|legacy\.commands)$/;
 
 /** Parses one `--set` argument and appends it to the earlier ones, as Commander expects for a repeatable option. */
 export function parseOverride(text: string, earlier: readonly Override[] = []): Override[] {
@@ -49,8 +49,8 @@ export function applyOverrides(file: EnvironmentFile, overrides: readonly Overri
   for (const { path, value } of overrides) {
     const parent = path.slice(0, -1);
     const before = valueAt(withDefaults(result), parent);
-    const group = openGroup(result, path);
-    if (REPLACED_GROUP.test(formatPath(parent)) && isGroup(before)) {
+    const group = ensureParentContainer(result, path);
+    if (GROUP_WITHOUT_MERGED_DEFAULTS.test(formatPath(parent)) && isNonArrayObject(before)) {
       const after = valueAt(withDefaults(result), parent);
       for (const key of Object.keys(before)) if (valueAt(after, [key]) === undefined) group[key] = before[key];
     }
@@ -65,10 +65,10 @@ export function applyOverrides(file: EnvironmentFile, overrides: readonly Overri
 type Container = Record<string | number, unknown>;
 
 /** Returns the object or list that contains the last part of `path`, creating missing containers on the way. */
-function openGroup(file: object, path: Override["path"]): Container {
+function ensureParentContainer(file: object, path: Override["path"]): Container {
   let at: unknown = file;
   for (const [i, part] of path.entries()) {
-    if (typeof part === "number" ? !Array.isArray(at) || part > at.length : !isGroup(at))
+    if (typeof part === "number" ? !Array.isArray(at) || part > at.length : !isNonArrayObject(at))
       throw new UserError(
         `--set ${formatPath(path)}: ${formatPath(path.slice(0, i))} has no place for "${part}".\n` +
           "Fix: correct the path; docs/reference/environment.md lists the fields",

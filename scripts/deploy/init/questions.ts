@@ -39,7 +39,7 @@ export class Interview {
   /** @throws UserError if there is no terminal and any of these questions has no flag; it lists all of them */
   requireAnswerable(questions: readonly TextQuestion[]): void {
     const open = questions.filter((question) => !this.flags[question]?.trim());
-    if (!this.prompt && open.length > 0) throw unanswered(open);
+    if (!this.prompt && open.length > 0) throw missingAnswersError(open);
   }
 
   /**
@@ -48,7 +48,7 @@ export class Interview {
    */
   async ask(question: TextQuestion): Promise<string> {
     const answer = await this.askOptional(question);
-    if (answer === undefined) throw unanswered([question]);
+    if (answer === undefined) throw missingAnswersError([question]);
     return answer;
   }
 
@@ -83,7 +83,7 @@ export class Interview {
   }
 }
 
-function unanswered(questions: readonly Question[]): UserError {
+function missingAnswersError(questions: readonly Question[]): UserError {
   const lines = questions.map((question) => `  ${QUESTIONS[question].join("  ")}`);
   return new UserError(`Answers are missing, so nothing was written.\nFix: add\n${lines.join("\n")}`);
 }

@@ -6,7 +6,7 @@ import type { EnvironmentFile } from "../../../environments/schema";
 const WIDTH = 120;
 
 /** @param schemaModule the module from which the generated file imports its `EnvironmentFile` type */
-export function renderSource(file: EnvironmentFile, schemaModule: string): string {
+export function renderEnvironmentSource(file: EnvironmentFile, schemaModule: string): string {
   return [
     "/**",
     " * Written by `gvfx init`. Edit it freely and commit it; it holds no secrets.",
@@ -14,13 +14,13 @@ export function renderSource(file: EnvironmentFile, schemaModule: string): strin
     " */",
     `import type { EnvironmentFile } from "${schemaModule}";`,
     "",
-    `export default ${expanded(file, "")} satisfies EnvironmentFile;`,
+    `export default ${formatMultiline(file, "")} satisfies EnvironmentFile;`,
     "",
   ].join("\n");
 }
 
 /** Lists the members of an object or array, each with its `key: ` prefix (empty for array items). */
-function membersOf(value: object): (readonly [label: string, value: unknown])[] {
+function listLabeledMembers(value: object): (readonly [label: string, value: unknown])[] {
   if (Array.isArray(value)) return value.map((item) => ["", item]);
   return Object.entries(value)
     .filter(([, member]) => member !== undefined)
@@ -29,21 +29,21 @@ function membersOf(value: object): (readonly [label: string, value: unknown])[] 
 
 const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
 
-function inline(value: unknown): string {
+function formatInline(value: unknown): string {
   if (typeof value === "string") return stringLiteral(value);
   if (!isObject(value)) return JSON.stringify(value);
-  const members = membersOf(value).map(([label, member]) => label + inline(member));
+  const members = listLabeledMembers(value).map(([label, member]) => label + formatInline(member));
   return Array.isArray(value) ? `[${members.join(", ")}]` : members.length > 0 ? `{ ${members.join(", ")} }` : "{}";
 }
 
-function expanded(value: object, indent: string): string {
+function formatMultiline(value: object, indent: string): string {
   const inner = `${indent}  `;
-  const lines = membersOf(value).map(([label, member]) => {
-    const line = `${inner}${label}${inline(member)},`;
+  const lines = listLabeledMembers(value).map(([label, member]) => {
+    const line = `${inner}${label}${formatInline(member)},`;
     if (line.length <= WIDTH) return line;
-    if (isObject(member)) return `${inner}${label}${expanded(member, inner)},`;
+    if (isObject(member)) return `${inner}${label}${formatMultiline(member, inner)},`;
     // Prettier moves a long string to its own line, except after a short key.
-    return label.length > "name: ".length ? `${inner}${label.trimEnd()}\n${inner}  ${inline(member)},` : line;
+    return label.length > "name: ".length ? `${inner}${label.trimEnd()}\n${inner}  ${formatInline(member)},` : line;
   });
   const [open, close] = Array.isArray(value) ? "[]" : "{}";
   return [open, ...lines, indent + close].join("\n");

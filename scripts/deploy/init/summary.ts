@@ -3,13 +3,13 @@ import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { GVFX } from "../../command/invocation";
 import type { Variables } from "../../command/io";
-import type { MachineCheck } from "../preview/machine";
+import type { PrerequisiteCheck } from "../preview/prerequisites";
 
 export function formatSummary(
   path: string,
   env: Environment,
   notes: readonly string[],
-  checks: readonly MachineCheck[],
+  checks: readonly PrerequisiteCheck[],
   variables: Variables,
 ): string {
   const section = (title: string, lines: readonly string[]): string[] =>

@@ -1,13 +1,13 @@
 /** Reads the tailnet's devices from the local Tailscale client. Needs no API credentials. */
 import { execFile } from "node:child_process";
 import { z } from "zod";
-import { inTailnet } from "../../../environments/schema/fields";
+import { isTailnetAddress } from "../../../environments/schema/fields";
 import { UserError } from "../../command/errors";
 import type { Variables } from "../../command/io";
 import { parseJson } from "../../command/json";
 
 /** Candidate paths of the Tailscale CLI. The macOS app does not put it on PATH. */
-const PROGRAMS = ["tailscale", "/Applications/Tailscale.app/Contents/MacOS/Tailscale"];
+const TAILSCALE_CLI_PATHS = ["tailscale", "/Applications/Tailscale.app/Contents/MacOS/Tailscale"];
 const TIMEOUT_MS = 15_000;
 
 export interface Device {
@@ -58,7 +58,7 @@ const statusSchema = z.object({
   User: z.record(z.string(), z.object({ ID: z.number(), LoginName: z.string() })).nullish(),
 });
 
-export function tailscaleCli(variables: Variables, programs: readonly string[] = PROGRAMS): TailscaleCli {
+export function tailscaleCli(variables: Variables, programs: readonly string[] = TAILSCALE_CLI_PATHS): TailscaleCli {
   // Without TAILSCALE_BE_CLI the macOS app may open its window instead.
   const env = { ...variables, TAILSCALE_BE_CLI: "1" };
   const attempt = (program: string, args: readonly string[]): Promise<string | undefined> =>
@@ -90,7 +90,7 @@ export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
   const suffix =
     status.CurrentTailnet?.MagicDNSSuffix || status.MagicDNSSuffix || self.DNSName.replace(/^[^.]*\.?/, "");
   const devices = [self, ...Object.values(status.Peer ?? {})].flatMap((peer): Device[] => {
-    const address = peer.TailscaleIPs?.find(inTailnet);
+    const address = peer.TailscaleIPs?.find(isTailnetAddress);
     const tailnetName = peer.DNSName.replace(/\.$/, "") || peer.HostName;
     // Like tailscale status, omit Mullvad's exit nodes and the devices of users that a machine is shared with.
     if (!address || peer.ShareeNode || tailnetName.endsWith(".mullvad.ts.net")) return [];

@@ -5,7 +5,7 @@ import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
 import { JOB_RULES } from "../../../constructs/guardrails/rules";
 import type { Environment } from "../../../environments/schema";
 import { accessModel, type AccessModel } from "./model/access";
-import { flows, otherParties, type Flow, type Party } from "./model/flows";
+import { deriveNetworkFlows, nonJobParticipants, type Flow, type FlowParticipant } from "./model/flows";
 import { imageModels, type ImageModel } from "./model/images";
 import { jobModel, jobSpecs, type JobModel } from "./model/jobs";
 import { nodeModels, type NodeModel } from "./model/nodes";
@@ -21,7 +21,7 @@ export interface PlatformModel {
   readonly nodes: readonly NodeModel[];
   readonly jobs: readonly JobModel[];
   /** Every caller and callee in the topology: jobs, people and external systems. */
-  readonly parties: readonly Party[];
+  readonly parties: readonly FlowParticipant[];
   readonly flows: readonly Flow[];
   readonly access: AccessModel;
   /** Display name of the secret store: "Vault" or "Nomad Variables". */
@@ -41,13 +41,13 @@ export function platformModel(
   stacks: Readonly<Record<string, SynthesizedStack>>,
 ): PlatformModel {
   const specs = jobSpecs(environment, lock);
-  const deployed = DRAWN.flatMap((key) => {
+  const deployed = SORTED_JOB_KEYS.flatMap((key) => {
     const stack = stackOfJob(specs[key].id, stacks);
     return stack ? [{ key, spec: specs[key], stack }] : [];
   });
   const ordered = deployed.map(({ spec }) => spec);
   const jobs = deployed.map(({ key, spec, stack }) => jobModel(environment, key, spec, stack));
-  const jobParties = jobs.map((job): Party => ({
+  const jobParties = jobs.map((job): FlowParticipant => ({
     id: job.id,
     kind: "job",
     label: job.id,
@@ -58,8 +58,8 @@ export function platformModel(
     stacks: stackModels(stacks),
     nodes: nodeModels(environment),
     jobs,
-    parties: [...jobParties, ...otherParties(environment)],
-    flows: flows(environment, ordered),
+    parties: [...jobParties, ...nonJobParticipants(environment)],
+    flows: deriveNetworkFlows(environment, ordered),
     access: accessModel(environment),
     secretStore: secretStoreName(environment),
     secrets: secretModels(environment),
@@ -73,7 +73,7 @@ export function platformModel(
  * Display order of the jobs, from user-facing to storage, so that callers appear above callees. Unlisted jobs come
  * last.
  */
-const FROM_USERS_TO_DATA = [
+const JOB_DISPLAY_ORDER = [
   "gateway",
   "frontend",
   "api",
@@ -86,9 +86,9 @@ const FROM_USERS_TO_DATA = [
   "postgres",
   "objectstore",
 ];
-const DRAWN = [...JOB_KEYS].sort((a, b) => rank(a) - rank(b));
+const SORTED_JOB_KEYS = [...JOB_KEYS].sort((a, b) => displayRank(a) - displayRank(b));
 
-function rank(key: string): number {
-  const index = FROM_USERS_TO_DATA.indexOf(key);
-  return index === -1 ? FROM_USERS_TO_DATA.length : index;
+function displayRank(key: string): number {
+  const index = JOB_DISPLAY_ORDER.indexOf(key);
+  return index === -1 ? JOB_DISPLAY_ORDER.length : index;
 }

@@ -1,9 +1,16 @@
 /** Renders the preview as plain text for a terminal. */
-import { byPart } from "../../../environments/documentation";
-import type { MachineReport } from "./machine";
+import { groupBySection } from "../../../environments/placeholders";
+import type { PrerequisiteReport } from "./prerequisites";
 import type { PlatformModel } from "./model";
-import { sentence, table } from "./text/table";
-import { stackFacts, crossingLines, digest, listed, sharedByJobs, typesText } from "./words";
+import { formatParagraph, formatWrappedTable } from "./text/table";
+import {
+  summarizeStack,
+  mergeCrossStackReferences,
+  overviewLines,
+  joinWithAnd,
+  findSharedJobSettings,
+  formatResourceTypes,
+} from "./shared-text";
 import { pluralize } from "../../command/format";
 
 export interface TextOptions {
@@ -14,10 +21,10 @@ export interface TextOptions {
 }
 
 type Emphasis = "heading" | "attention" | "good";
-type Paint = (emphasis: Emphasis, text: string) => string;
+type Colorize = (emphasis: Emphasis, text: string) => string;
 const ANSI: Readonly<Record<Emphasis, string>> = { heading: "1", attention: "33", good: "32" };
 
-function painter(colour: boolean): Paint {
+function createColorizer(colour: boolean): Colorize {
   return (emphasis, text) => (colour ? `\u001b[${ANSI[emphasis]}m${text}\u001b[0m` : text);
 }
 
@@ -29,44 +36,44 @@ const SUMMARY_WIDTH = 100;
  */
 export function summaryText(
   model: PlatformModel,
-  report: MachineReport,
+  report: PrerequisiteReport,
   details: string,
   options: TextOptions = {},
 ): string {
   const width = Math.min(options.width ?? SUMMARY_WIDTH, SUMMARY_WIDTH);
-  const paint = painter(options.colour ?? false);
+  const paint = createColorizer(options.colour ?? false);
   const missing = report.checks.flatMap(({ name, present, optional }) => (present || optional ? [] : [name]));
-  const examples = byPart(report.toFillIn).map(([part]) => part);
+  const examples = groupBySection(report.toFillIn).map(([part]) => part);
   const rows = [
     ...(examples.length > 0
-      ? [["example", `${pluralize(report.toFillIn.length, "placeholder")} in ${listed(examples)}`]]
+      ? [["example", `${pluralize(report.toFillIn.length, "placeholder")} in ${joinWithAnd(examples)}`]]
       : []),
     ...(missing.length > 0 ? [["missing", missing.join("; ")]] : []),
     ["details", details],
   ];
   return [
-    digestText(model, width, paint),
+    overviewText(model, width, paint),
     "",
-    ...table(rows, { width }),
+    ...formatWrappedTable(rows, { width }),
     "",
-    ...nextLines(report, width, paint),
+    ...nextCommandLines(report, width, paint),
     "",
   ].join("\n");
 }
 
-function nextLines({ next }: MachineReport, width: number, paint: Paint): string[] {
-  return [`${paint("heading", "Next:")} ${next.command}`, ...sentence(next.why, { width, indent: 6 })];
+function nextCommandLines({ next }: PrerequisiteReport, width: number, paint: Colorize): string[] {
+  return [`${paint("heading", "Next:")} ${next.command}`, ...formatParagraph(next.why, { width, indent: 6 })];
 }
 
 /** Renders the full preview of what would be deployed. */
 export function previewText(model: PlatformModel, { width = 100, colour = false }: TextOptions = {}): string {
-  const paint = painter(colour);
+  const paint = createColorizer(colour);
   const sections: readonly (readonly [string, readonly string[]])[] = [
     ["Stacks, in deploy order", stackLines(model, width)],
-    ["Cross-stack references", crossesLines(model, width)],
+    ["Cross-stack references", crossStackReferenceLines(model, width)],
     [
       "Nodes",
-      table(
+      formatWrappedTable(
         model.nodes.map(({ name, address, runs, machine }) => [name, address ?? "known after apply", runs, machine]),
         { width },
       ),
@@ -78,16 +85,19 @@ export function previewText(model: PlatformModel, { width = 100, colour = false 
   ];
   return (
     [
-      digestText(model, width, paint),
+      overviewText(model, width, paint),
       ...sections.map(([heading, lines]) => [paint("heading", heading), ...lines].join("\n")),
     ].join("\n\n") + "\n"
   );
 }
 
 /** Renders the local prerequisites for a diff or a deploy, found and missing, and the next command. */
-export function machineText(report: MachineReport, { width = 100, colour = false }: TextOptions = {}): string {
-  const paint = painter(colour);
-  const lines = table(
+export function prerequisitesText(
+  report: PrerequisiteReport,
+  { width = 100, colour = false }: TextOptions = {},
+): string {
+  const paint = createColorizer(colour);
+  const lines = formatWrappedTable(
     report.checks.map(({ present, name, detail }) => [present ? "found" : "missing", name, detail]),
     { width },
   );
@@ -99,7 +109,7 @@ export function machineText(report: MachineReport, { width = 100, colour = false
   const left = report.toFillIn.length
     ? [
         paint("heading", `Placeholders to replace: ${pluralize(report.toFillIn.length, "value")}`),
-        ...table(byPart(report.toFillIn), { width }),
+        ...formatWrappedTable(groupBySection(report.toFillIn), { width }),
         "",
       ]
     : [];
@@ -109,14 +119,14 @@ export function machineText(report: MachineReport, { width = 100, colour = false
       paint("heading", "Prerequisites on this machine"),
       ...painted,
       "",
-      ...nextLines(report, width, paint),
+      ...nextCommandLines(report, width, paint),
     ].join("\n") + "\n"
   );
 }
 
-function digestText(model: PlatformModel, width: number, paint: Paint): string {
-  const lines = digest(model);
-  const rows = table(
+function overviewText(model: PlatformModel, width: number, paint: Colorize): string {
+  const lines = overviewLines(model);
+  const rows = formatWrappedTable(
     lines.map(({ about, text }) => [about, text]),
     { width },
   );
@@ -129,26 +139,26 @@ function digestText(model: PlatformModel, width: number, paint: Paint): string {
 
 function stackLines(model: PlatformModel, width: number): string[] {
   return model.stacks.flatMap((stack, index) => [
-    ...sentence(`${index + 1} ${stack.id}: ${stackFacts(stack)}`, { width }),
-    ...table(
-      stack.constructs.map(({ id, types }) => [id, typesText(types)]),
+    ...formatParagraph(`${index + 1} ${stack.id}: ${summarizeStack(stack)}`, { width }),
+    ...formatWrappedTable(
+      stack.constructs.map(({ id, types }) => [id, formatResourceTypes(types)]),
       { width, indent: 6 },
     ),
   ]);
 }
 
-function crossesLines(model: PlatformModel, width: number): string[] {
-  const lines = crossingLines(model);
-  if (lines.length === 0) return sentence("none: every value is known at synth", { width });
-  return table(
-    lines.map(({ from, to, value, usedBy }) => [`${from} → ${listed(to)}`, value, `for ${listed(usedBy)}`]),
+function crossStackReferenceLines(model: PlatformModel, width: number): string[] {
+  const lines = mergeCrossStackReferences(model);
+  if (lines.length === 0) return formatParagraph("none: every value is known at synth", { width });
+  return formatWrappedTable(
+    lines.map(({ from, to, value, usedBy }) => [`${from} → ${joinWithAnd(to)}`, value, `for ${joinWithAnd(usedBy)}`]),
     { width },
   );
 }
 
 function jobLines(model: PlatformModel, width: number): string[] {
   const head = ["job", "count", "placement", "health", "update"];
-  const shared = sharedByJobs(model);
+  const shared = findSharedJobSettings(model);
   const rows = model.jobs.map((job) => [
     job.id,
     job.copies,
@@ -156,11 +166,14 @@ function jobLines(model: PlatformModel, width: number): string[] {
     job.health.join(", ") + (shared.checkedEvery || !job.checkedEvery ? "" : ` every ${job.checkedEvery}`),
     job.update + (shared.updateLimit || !job.updateLimit ? "" : `; ${job.updateLimit}`),
   ]);
-  return [...table([head, ...rows], { width }), ...(shared.sentence ? sentence(shared.sentence, { width }) : [])];
+  return [
+    ...formatWrappedTable([head, ...rows], { width }),
+    ...(shared.sentence ? formatParagraph(shared.sentence, { width }) : []),
+  ];
 }
 
 function accessLines({ access }: PlatformModel, width: number): string[] {
-  if (!access.enabled) return sentence(`no tailnet policy: ${access.reason}`, { width });
+  if (!access.enabled) return formatParagraph(`no tailnet policy: ${access.reason}`, { width });
   const devices = access.devices.map(({ name, tags }) => [name, tags.join(", ")]);
   const groups = access.groups.map(({ name, members }) => [name, members.join(", ")]);
   const grants = access.grants.map(({ from, to, ports, via }) => [
@@ -169,10 +182,10 @@ function accessLines({ access }: PlatformModel, width: number): string[] {
     `${ports}${via.length ? ` via ${via.join(" ")}` : ""}`,
   ]);
   return [
-    ...table([...groups, ...devices], { width }),
+    ...formatWrappedTable([...groups, ...devices], { width }),
     "",
-    ...table(grants, { width }),
-    ...sentence(`Everything else is denied; ${pluralize(access.tests, "test")} in the policy verify that.`, {
+    ...formatWrappedTable(grants, { width }),
+    ...formatParagraph(`Everything else is denied; ${pluralize(access.tests, "test")} in the policy verify that.`, {
       width,
     }),
   ];
@@ -188,11 +201,11 @@ function secretLines({ secrets }: PlatformModel, width: number): string[] {
       index > 0 ? "" : readers.length ? readers.join(", ") : "operators only",
     ]),
   );
-  return table([["path", "", "field", "origin", "read by"], ...rows], { width });
+  return formatWrappedTable([["path", "", "field", "origin", "read by"], ...rows], { width });
 }
 
 function imageLines(model: PlatformModel, width: number): string[] {
-  return table(
+  return formatWrappedTable(
     model.images.map(({ repository, digest: pinned, tag }) => [
       pinned ? "pinned" : "unpinned",
       repository,

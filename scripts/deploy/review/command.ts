@@ -8,18 +8,18 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { otherBackends } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
-import { commentMarker, diffComment } from "../diff/report";
+import { commentMarker, formatDiffComment } from "../diff/report";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseList } from "../../command/options";
-import { stacksNamed } from "../stack-names";
+import { parseStackNames } from "../stack-names";
 import { decoded } from "../../../contracts/text-file";
 import { writeComment } from "../../systems/github";
 import { mergeDiffs, readDiff } from "./merge";
-import { touchedStacks } from "./touched";
+import { findChangedStacks } from "./changed-stacks";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
-const GITHUB = "https://api.github.com";
+const DEFAULT_GITHUB_API_URL = "https://api.github.com";
 
 interface CommentFlags {
   readonly number: string;
@@ -42,10 +42,10 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
     .option("--of <stacks>", "only these stacks, comma-separated", STACK_IDS.join(","))
     .action(
       run(({ env: { name }, write }, before: string, after: string | undefined, { of }: { readonly of: string }) => {
-        const asked: readonly string[] = listOf(of);
+        const asked: readonly string[] = parseStackList(of);
         write(
           JSON.stringify(
-            touchedStacks(before, after ?? outputFolder(name), otherBackends(name)).filter((stack) =>
+            findChangedStacks(before, after ?? outputFolder(name), otherBackends(name)).filter((stack) =>
               asked.includes(stack),
             ),
           ),
@@ -69,11 +69,11 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
     .action(
       run(async ({ env: { name }, variables, write }, files: readonly string[], flags: CommentFlags) => {
         const { number, revision, stacks, absent } = flags;
-        const expected = listOf(stacks);
+        const expected = parseStackList(stacks);
         const [token, repository, api] = [
           variables.GITHUB_TOKEN?.trim(),
           variables.GITHUB_REPOSITORY?.trim(),
-          variables.GITHUB_API_URL?.trim() || GITHUB,
+          variables.GITHUB_API_URL?.trim() || DEFAULT_GITHUB_API_URL,
         ];
         const missing = [
           ...(token ? [] : ["GITHUB_TOKEN (a token that may write comments)"]),
@@ -94,7 +94,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
         const none = diff.stacks.length === 0 && "held" in diff.guardrails;
         const text = none
           ? `${commentMarker(name)}\n## Plan of ${name}\n\nThis change touches no stack.\n`
-          : diffComment(diff, { revision });
+          : formatDiffComment(diff, { revision });
         const url = await writeComment(
           { api, repository, number: Number(number), token },
           commentMarker(name),
@@ -110,8 +110,8 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
 /**
  * Parses and validates stack names, given as a JSON list or comma-separated. An empty list means no stacks, not all.
  */
-function listOf(text: string): string[] {
+function parseStackList(text: string): string[] {
   const names = text.trim().startsWith("[") ? (JSON.parse(text) as string[]) : parseList(text);
-  stacksNamed(names);
+  parseStackNames(names);
   return names;
 }

@@ -33,9 +33,9 @@ export function mergeDiffs(diffs: readonly Diff[], { environment, expected, abse
       `a diff is for ${other.environment}, but the comment is for ${environment}: each environment has a comment of its own`,
     );
   const broken = diffs.find(({ guardrails }) => "broken" in guardrails);
-  const told = new Map(diffs.flatMap(({ stacks }) => stacks.map((stack) => [stack.stack, stack] as const)));
-  const stacks = STACK_IDS.filter((stack) => told.has(stack) || expected.includes(stack)).map(
-    (stack): StackOutcome => told.get(stack) ?? { outcome: "failed", stack, problem: absent, refused: [] },
+  const outcomesByStack = new Map(diffs.flatMap(({ stacks }) => stacks.map((stack) => [stack.stack, stack] as const)));
+  const stacks = STACK_IDS.filter((stack) => outcomesByStack.has(stack) || expected.includes(stack)).map(
+    (stack): StackOutcome => outcomesByStack.get(stack) ?? { outcome: "failed", stack, problem: absent, refused: [] },
   );
   const held = Math.min(...diffs.flatMap(({ guardrails }) => ("held" in guardrails ? [guardrails.held] : [])));
   return { environment, stacks, guardrails: broken?.guardrails ?? { held: Number.isFinite(held) ? held : 0 } };

@@ -7,18 +7,21 @@ import { withClaim, yesOption } from "../../procedure/open-claims";
 import type { ActiveClaim } from "../../procedure/lock-lifetime";
 import type { Connection } from "../../systems/connection";
 import { isDisposable } from "../../systems/connect";
-import { performer, type AcceptanceDependencies } from "../../health/acceptance/perform";
-import { drillWorld } from "./drill-world";
-import { dataPlane } from "./data-plane";
-import { failover, type DrillOutcome } from "./failover";
-import { inference, type InferenceWorld } from "./inference";
+import { createAcceptanceActionFactory, type AcceptanceDependencies } from "../../health/acceptance/action";
+import { connectDrillCluster } from "./live-cluster";
+import { runDataPlaneDrill } from "./data-plane";
+import { runFailoverDrill, type DrillOutcome } from "./failover";
+import { runInferenceDrill, type InferenceDrillCluster } from "./inference";
 
 /** Size of the test artifact: that of a small model, and still quick to read back. */
 const ARTEFACT_BYTES = 256 * 1_024;
 
-export interface DrillsDependencies extends AcceptanceDependencies {
-  /** Creates the interface through which a drill acts on the cluster. @default drillWorld */
-  readonly world?: (connection: Connection, signal: AbortSignal) => InferenceWorld | Promise<InferenceWorld>;
+export interface AcceptanceDrillDependencies extends AcceptanceDependencies {
+  /** Creates the interface through which a drill acts on the cluster. @default connectDrillCluster */
+  readonly world?: (
+    connection: Connection,
+    signal: AbortSignal,
+  ) => InferenceDrillCluster | Promise<InferenceDrillCluster>;
 }
 
 interface Drill {
@@ -27,7 +30,7 @@ interface Drill {
   /** Restricts the drill to a lab, because it kills a machine. */
   readonly labOnly?: true;
   run(
-    world: InferenceWorld,
+    world: InferenceDrillCluster,
     say: (line: string) => void,
     signal: AbortSignal,
     held?: ActiveClaim,
@@ -38,26 +41,29 @@ const DRILLS: readonly Drill[] = [
   {
     name: "failover",
     description: "drain the app node without data, then the worker's node, and check that the app fails over",
-    run: failover,
+    run: runFailoverDrill,
   },
   {
     name: "data-plane",
     description: "restart Postgres, MinIO and Convex under load, and check that no acknowledged write is lost",
     run: (world, say, signal, held) =>
-      dataPlane(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
+      runDataPlaneDrill(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
   },
   {
     name: "inference",
     description:
       "kill an app node during inference and training (lab only): inference must continue, and no lost call be retried",
     labOnly: true,
-    run: inference,
+    run: runInferenceDrill,
   },
 ];
 
-export function acceptanceDrillCommands(environment: () => Environment, io: DrillsDependencies = {}): Command[] {
-  const { world = drillWorld } = io;
-  const perform = performer(environment, io);
+export function acceptanceDrillCommands(
+  environment: () => Environment,
+  io: AcceptanceDrillDependencies = {},
+): Command[] {
+  const { world = connectDrillCluster } = io;
+  const perform = createAcceptanceActionFactory(environment, io);
   return DRILLS.map(({ name, description, labOnly, run }) =>
     new Command(name)
       .description(description)

@@ -6,23 +6,23 @@ import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { HeldClaim } from "../../procedure/claims";
 import { fail, pass } from "../../command/outcome";
-import type { Checked, Figure } from "../../health/acceptance/result";
-import { within, type DrillOutcome } from "./failover";
-import { startWatch, figuresOf, laneOf, type Target } from "./watch";
-import type { DrillWorld } from "./world";
+import type { CheckResult, Measurement } from "../../health/acceptance/result";
+import { waitUntilNoProblems, type DrillOutcome } from "./failover";
+import { startProbing, outageFigures, probeLane, type ProbeTarget } from "./availability-probes";
+import type { DrillCluster } from "./cluster";
 
-const RESTARTED = [JOBS.postgres, JOBS.objectstore, JOBS.convex] as const;
+const RESTARTED_JOBS = [JOBS.postgres, JOBS.objectstore, JOBS.convex] as const;
 /** Time allowed for a restart. Covers Postgres's WAL recovery, MinIO, and Convex, which waits for both. */
-const BACK_WITHIN_MS = 120_000;
+const RESTART_TIMEOUT_MS = 120_000;
 /** Time under load before the first restart and between restarts, to show that requests succeed. */
-const STEADY_MS = 5_000;
+const STEADY_STATE_MS = 5_000;
 
 /**
  * Runs the data plane drill.
  * @param artefact stands in for a model: it is stored first, and read back after all restarts
  */
-export async function dataPlane(
-  world: DrillWorld,
+export async function runDataPlaneDrill(
+  world: DrillCluster,
   artefact: string,
   say: (line: string) => void,
   signal: AbortSignal,
@@ -34,28 +34,28 @@ export async function dataPlane(
   let number = 0;
   const model = await files.store(artefact);
   // A response to store() is an acknowledgement: the file must remain readable from then on.
-  const writer: Target = {
+  const writer: ProbeTarget = {
     label: "writes",
     async ask() {
       const content = `acceptance ${(number += 1)} ${artefact.slice(0, 20)}`;
       stored.set(await files.store(content), content);
     },
   };
-  const reader: Target = {
+  const reader: ProbeTarget = {
     label: "reads of what was written",
     async ask() {
       const found = await files.fetch(model);
       if (found !== artefact) throw new Error(found === undefined ? "not found" : "different content");
     },
   };
-  const watch = startWatch([reader, writer, ...world.targets], clock, signal);
-  const checks: Checked[] = [];
+  const watch = startProbing([reader, writer, ...world.targets], clock, signal);
+  const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
   try {
-    await clock.wait(STEADY_MS);
-    for (const job of RESTARTED) {
+    await clock.wait(STEADY_STATE_MS);
+    for (const job of RESTARTED_JOBS) {
       signal.throwIfAborted();
-      const copy = (await world.copies()).find((candidate) => candidate.job === job);
+      const copy = (await world.healthyAllocations()).find((candidate) => candidate.job === job);
       if (!copy) {
         checks.push({
           id: job,
@@ -65,23 +65,25 @@ export async function dataPlane(
         continue;
       }
       say(`${job}: restarted on ${copy.node}`);
-      await held?.beginDowntime(`restart ${job}`, Duration.ms(BACK_WITHIN_MS));
+      await held?.beginDowntime(`restart ${job}`, Duration.ms(RESTART_TIMEOUT_MS));
       const from = clock.now() - began;
-      await world.restartCopy(copy.id);
+      await world.restartAllocation(copy.id);
       const written = stored.size;
-      const outcome = await within(
+      const outcome = await waitUntilNoProblems(
         world,
         signal,
         async () => [
-          ...((await world.copies()).some((candidate) => candidate.job === job) ? [] : [`${job} does not run`]),
+          ...((await world.healthyAllocations()).some((candidate) => candidate.job === job)
+            ? []
+            : [`${job} does not run`]),
           ...(stored.size > written + 1 ? [] : ["nothing is written"]),
           ...((await files.fetch(model).catch(() => undefined)) === artefact ? [] : ["nothing is read"]),
         ],
-        BACK_WITHIN_MS,
+        RESTART_TIMEOUT_MS,
       );
       checks.push({ id: job, title: `${job} is restarted, and reads and writes continue`, outcome });
       faults.push({ from, to: clock.now() - began, kind: "fault", what: `${job} restarted` });
-      await clock.wait(STEADY_MS);
+      await clock.wait(STEADY_STATE_MS);
       await held?.endDowntime();
     }
   } finally {
@@ -116,10 +118,10 @@ export async function dataPlane(
         : fail("it is missing or differs", "restore from the newest backup (docs/guides/restore.md)"),
   });
   for (const id of [model, ...stored.keys()]) await files.remove(id);
-  const writes: Figure = { title: "writes acknowledged", value: stored.size, unit: "files" };
+  const writes: Measurement = { title: "writes acknowledged", value: stored.size, unit: "files" };
   return {
     checks,
-    figures: [writes, ...figuresOf(watched)],
-    lanes: [{ label: "done on purpose", stretches: faults }, ...watched.map(laneOf)],
+    figures: [writes, ...outageFigures(watched)],
+    lanes: [{ label: "done on purpose", stretches: faults }, ...watched.map(probeLane)],
   };
 }

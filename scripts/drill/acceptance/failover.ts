@@ -4,31 +4,31 @@
  */
 import { JOBS } from "../../../contracts/services";
 import { fail, pass, type Outcome } from "../../command/outcome";
-import type { Checked, Figure, Lane } from "../../health/acceptance/result";
+import type { CheckResult, Measurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
-import { catchMessage, startWatch, figuresOf, laneOf, longestOutage } from "./watch";
-import type { Copy, DrillWorld } from "./world";
+import { catchMessage, startProbing, outageFigures, probeLane, longestOutage } from "./availability-probes";
+import type { HealthyAllocation, DrillCluster } from "./cluster";
 
 /** Jobs that can change nodes. The data plane is pinned to its node, and system jobs run on both. */
-const MOVES: readonly string[] = [JOBS.api, JOBS.frontend, JOBS.rlService, JOBS.worker];
+const MOVABLE_JOBS: readonly string[] = [JOBS.api, JOBS.frontend, JOBS.rlService, JOBS.worker];
 /** Longest ingestion gap allowed: a planned worker handover, plus the second between two rows. */
-const WORKER_GAP_MS = 6_000;
+const MAX_INGESTION_GAP_MS = 6_000;
 /**
  * Default timeout for the cluster to converge. A drain waits for requests in flight, but no training runs in this
  * drill.
  */
-const WITHIN_MS = 180_000;
-const LOOK_EVERY_MS = 1_000;
+const CONVERGENCE_TIMEOUT_MS = 180_000;
+const POLL_INTERVAL_MS = 1_000;
 /**
  * Time for the gateways to discover a replacement replica. Nomad's own drain waits as long (the jobs'
  * migrate.min_healthy_time).
  */
-const SETTLES_MS = 10_000;
+const GATEWAY_DISCOVERY_MS = 10_000;
 
 export interface DrillOutcome {
-  readonly checks: readonly Checked[];
-  readonly figures: readonly Figure[];
-  readonly lanes: readonly Lane[];
+  readonly checks: readonly CheckResult[];
+  readonly figures: readonly Measurement[];
+  readonly lanes: readonly TimelineLane[];
 }
 
 /** The outcome of a drill that could not start. */
@@ -40,37 +40,37 @@ export function failPrecondition(title: string, detail: string, fix: string): Dr
  * Runs the failover drill.
  * @param signal aborts the drill; ineligible nodes are made eligible again
  */
-export async function failover(
-  world: DrillWorld,
+export async function runFailoverDrill(
+  world: DrillCluster,
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<DrillOutcome> {
   const { clock, appNodes, dataNode } = world;
   const began = clock.now();
-  const before = await world.copies();
-  const missing = MOVES.filter((job) => before.filter((copy) => copy.job === job).length === 0);
-  const together = MOVES.filter((job) => {
+  const before = await world.healthyAllocations();
+  const missing = MOVABLE_JOBS.filter((job) => before.filter((copy) => copy.job === job).length === 0);
+  const together = MOVABLE_JOBS.filter((job) => {
     const nodes = before.filter((copy) => copy.job === job).map((copy) => copy.node);
     return nodes.length > 1 && new Set(nodes).size === 1;
   });
-  const ill = [
+  const unmetPreconditions = [
     ...(together.length > 0 ? [`all replicas share one node: ${together.join(", ")}`] : []),
     ...(missing.length > 0 ? [`no running allocation of ${missing.join(", ")}`] : []),
     ...((await world.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
   ];
   const errors = await Promise.all(world.targets.map(({ ask }) => catchMessage(ask(signal))));
   for (const [index, { label }] of world.targets.entries())
-    if (errors[index] !== undefined) ill.push(`${label}: ${errors[index]}`);
-  if (ill.length > 0)
+    if (errors[index] !== undefined) unmetPreconditions.push(`${label}: ${errors[index]}`);
+  if (unmetPreconditions.length > 0)
     return failPrecondition(
       "the platform is healthy before the drill",
-      ill.join("; "),
+      unmetPreconditions.join("; "),
       "resolve that first, or wait: a drill needs a healthy platform",
     );
-  const watch = startWatch(world.targets, clock, signal);
-  const checks: Checked[] = [];
+  const watch = startProbing(world.targets, clock, signal);
+  const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
-  const gaps: Figure[] = [];
+  const gaps: Measurement[] = [];
   try {
     const spare = appNodes.find((node) => node !== dataNode)!;
     for (const id of ["drained", "worker-node"]) {
@@ -78,23 +78,25 @@ export async function failover(
       const node = id === "drained" ? spare : ((await world.workerNode()) ?? spare);
       const [from, since] = [clock.now() - began, clock.wall()];
       say(`${node}: drained`);
-      const outcome = await emptied(world, node, signal);
+      const outcome = await evacuateNode(world, node, signal);
       checks.push({ id, title: `${node} is drained, and everything runs on the other node`, outcome });
       await world.open(node);
       faults.push({ from, to: clock.now() - began, kind: "fault", what: `${node} drained` });
       checks.push({
         id: `${id}-back`,
         title: `after ${node} is eligible again, every job has as many replicas as before`,
-        outcome: await within(world, signal, async () => lacking(before, await world.copies())),
+        outcome: await waitUntilNoProblems(world, signal, async () =>
+          describeMissingReplicas(before, await world.healthyAllocations()),
+        ),
       });
       // The next round stops allocations immediately, possibly the replacements that this round just started.
-      await clock.wait(SETTLES_MS);
+      await clock.wait(GATEWAY_DISCOVERY_MS);
       const gap = await world.longestIngestionGap(since);
       gaps.push({
         title: `${node} drained: longest time without a row of the worker`,
         value: Math.round(gap),
         unit: "ms",
-        atMost: WORKER_GAP_MS,
+        atMost: MAX_INGESTION_GAP_MS,
       });
     }
   } finally {
@@ -132,8 +134,8 @@ export async function failover(
     });
   return {
     checks,
-    figures: [...gaps, ...figuresOf(watched)],
-    lanes: [{ label: "done on purpose", stretches: faults }, ...watched.map(laneOf)],
+    figures: [...gaps, ...outageFigures(watched)],
+    lanes: [{ label: "done on purpose", stretches: faults }, ...watched.map(probeLane)],
   };
 }
 
@@ -141,19 +143,19 @@ export async function failover(
  * Moves the movable jobs off a node, and waits until they run elsewhere. The data plane must stay with its data, so the
  * data node is not drained: it is marked ineligible, and the movable allocations are stopped in rounds.
  */
-async function emptied(world: DrillWorld, node: string, signal: AbortSignal): Promise<Outcome> {
+async function evacuateNode(world: DrillCluster, node: string, signal: AbortSignal): Promise<Outcome> {
   if (node !== world.dataNode) await world.drain(node);
   else {
     await world.close(node);
-    const unmoved = await movedOneByOne(world, node, signal);
+    const unmoved = await migrateAllocations(world, node, signal);
     if (unmoved) return unmoved;
   }
-  return within(world, signal, async () => {
-    const copies = await world.copies();
+  return waitUntilNoProblems(world, signal, async () => {
+    const copies = await world.healthyAllocations();
     const left = copies
-      .filter((copy) => copy.node === node && MOVES.includes(copy.job))
+      .filter((copy) => copy.node === node && MOVABLE_JOBS.includes(copy.job))
       .map(({ job }) => `${job} is still on ${node}`);
-    const absent = MOVES.filter((job) => !copies.some((copy) => copy.job === job && copy.node !== node)).map(
+    const absent = MOVABLE_JOBS.filter((job) => !copies.some((copy) => copy.job === job && copy.node !== node)).map(
       (job) => `${job} runs nowhere else`,
     );
     const worker = await world.workerNode();
@@ -173,39 +175,44 @@ async function emptied(world: DrillWorld, node: string, signal: AbortSignal): Pr
  * Imitates a drain: stops one allocation per job, and the next once its replacement is healthy.
  * @returns the failed outcome, or undefined on success
  */
-async function movedOneByOne(world: DrillWorld, node: string, signal: AbortSignal): Promise<Outcome | undefined> {
+async function migrateAllocations(
+  world: DrillCluster,
+  node: string,
+  signal: AbortSignal,
+): Promise<Outcome | undefined> {
   for (;;) {
     signal.throwIfAborted();
-    const before = await world.copies();
-    const round = MOVES.flatMap((job) => before.find((copy) => copy.job === job && copy.node === node) ?? []);
+    const before = await world.healthyAllocations();
+    const round = MOVABLE_JOBS.flatMap((job) => before.find((copy) => copy.job === job && copy.node === node) ?? []);
     if (round.length === 0) return undefined;
-    for (const { id } of round) await world.stopCopy(id);
+    for (const { id } of round) await world.stopAllocation(id);
     const stopped = new Set(round.map(({ id }) => id));
-    const outcome = await within(world, signal, async () =>
-      lacking(
+    const outcome = await waitUntilNoProblems(world, signal, async () =>
+      describeMissingReplicas(
         before,
-        (await world.copies()).filter(({ id }) => !stopped.has(id)),
+        (await world.healthyAllocations()).filter(({ id }) => !stopped.has(id)),
       ),
     );
     if (outcome.verdict !== "pass") return outcome;
-    await world.clock.wait(SETTLES_MS);
+    await world.clock.wait(GATEWAY_DISCOVERY_MS);
   }
 }
 
 /** Describes each movable job that has fewer replicas than before. */
-function lacking(before: readonly Copy[], now: readonly Copy[]): string[] {
-  const count = (copies: readonly Copy[], job: string): number => copies.filter((copy) => copy.job === job).length;
-  return MOVES.filter((job) => count(now, job) < count(before, job)).map(
+function describeMissingReplicas(before: readonly HealthyAllocation[], now: readonly HealthyAllocation[]): string[] {
+  const count = (copies: readonly HealthyAllocation[], job: string): number =>
+    copies.filter((copy) => copy.job === job).length;
+  return MOVABLE_JOBS.filter((job) => count(now, job) < count(before, job)).map(
     (job) => `${job}: ${count(now, job)} of ${count(before, job)} replicas`,
   );
 }
 
 /** Polls until `problems` returns none (pass) or `ms` milliseconds have elapsed (fail). */
-export async function within(
-  { clock }: DrillWorld,
+export async function waitUntilNoProblems(
+  { clock }: DrillCluster,
   signal: AbortSignal,
   problems: () => Promise<readonly string[]>,
-  ms = WITHIN_MS,
+  ms = CONVERGENCE_TIMEOUT_MS,
 ): Promise<Outcome> {
   const began = clock.now();
   for (;;) {
@@ -214,6 +221,6 @@ export async function within(
     const took = clock.now() - began;
     if (found.length === 0) return pass(`${(took / 1_000).toFixed(1)} s`);
     if (took >= ms) return fail(`after ${(took / 1_000).toFixed(0)} s: ${found.join("; ")}`, "see why: gvfx why");
-    await clock.wait(LOOK_EVERY_MS);
+    await clock.wait(POLL_INTERVAL_MS);
   }
 }

@@ -4,13 +4,20 @@
  * succeed.
  */
 import { fail, pass } from "../../command/outcome";
-import type { Checked } from "../../health/acceptance/result";
-import { failPrecondition, within, type DrillOutcome } from "./failover";
-import { catchMessage, startWatch, figuresOf, laneOf, longestOutage, type Target } from "./watch";
-import type { DrillWorld } from "./world";
+import type { CheckResult } from "../../health/acceptance/result";
+import { failPrecondition, waitUntilNoProblems, type DrillOutcome } from "./failover";
+import {
+  catchMessage,
+  startProbing,
+  outageFigures,
+  probeLane,
+  longestOutage,
+  type ProbeTarget,
+} from "./availability-probes";
+import type { DrillCluster } from "./cluster";
 import { JOBS } from "../../../contracts/services";
 
-export interface InferenceWorld extends DrillWorld {
+export interface InferenceDrillCluster extends DrillCluster {
   /** Requests one inference through the named node's gateway. @throws Error when it fails */
   infer(gateway: string): Promise<void>;
   /** Runs a training of several seconds through the named node's gateway. @throws Error when it fails */
@@ -25,24 +32,24 @@ export interface InferenceWorld extends DrillWorld {
  * Longest inference outage allowed: three HAProxy health checks a second apart, plus one request that waits for the
  * first of them (docs/decisions/0002-gateway.md).
  */
-const OUTAGE_MS = 10_000;
+const MAX_OUTAGE_MS = 10_000;
 /** Time for a training request to reach its replica and be counted by the gateway. */
-const APART_MS = 500;
+const TRAINING_STAGGER_MS = 500;
 /** Time under load before the node is killed, to show that requests succeed. */
-const BEFORE_LOSS_MS = 3_000;
+const BASELINE_MS = 3_000;
 /** Time for Nomad to detect the lost node, and then for its replica to be rescheduled or the node to return. */
-const BACK_WITHIN_MS = 180_000;
+const RECOVERY_TIMEOUT_MS = 180_000;
 
 /** Runs the inference drill. It kills the app node without data, so requests use the data node's gateway. */
-export async function inference(
-  world: InferenceWorld,
+export async function runInferenceDrill(
+  world: InferenceDrillCluster,
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<DrillOutcome> {
   const { clock, appNodes, dataNode } = world;
   const began = clock.now();
   const lost = appNodes.find((node) => node !== dataNode)!;
-  const before = (await world.copies()).filter(({ job }) => job === JOBS.rlService);
+  const before = (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService);
   if (!before.some(({ node }) => node === lost) || !before.some(({ node }) => node === dataNode))
     return failPrecondition(
       "a replica of the RL service on each app node",
@@ -51,7 +58,7 @@ export async function inference(
         ? `see why one of its replicas is not running: gvfx why ${JOBS.rlService}`
         : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
     );
-  const inferences: Target = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
+  const inferences: ProbeTarget = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
   // The first inference trains a model. That training must finish before the two that are measured.
   const unable = await catchMessage(world.infer(dataNode));
   if (unable !== undefined)
@@ -61,13 +68,13 @@ export async function inference(
   const trainings: Promise<string | undefined>[] = [];
   for (let n = 0; n < 2; n++) {
     trainings.push(catchMessage(world.train(dataNode)));
-    await clock.wait(APART_MS);
+    await clock.wait(TRAINING_STAGGER_MS);
   }
-  const watch = startWatch([inferences], clock, signal, 100);
-  const checks: Checked[] = [];
+  const watch = startProbing([inferences], clock, signal, 100);
+  const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
   try {
-    await clock.wait(BEFORE_LOSS_MS);
+    await clock.wait(BASELINE_MS);
     signal.throwIfAborted();
     say(`${lost}: killed`);
     const from = clock.now() - began;
@@ -92,14 +99,14 @@ export async function inference(
     checks.push({
       id: "back",
       title: "the RL service has as many replicas as before",
-      outcome: await within(
+      outcome: await waitUntilNoProblems(
         world,
         signal,
         async () =>
-          (await world.copies()).filter(({ job }) => job === JOBS.rlService).length >= before.length
+          (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService).length >= before.length
             ? []
             : ["a replica is missing"],
-        BACK_WITHIN_MS,
+        RECOVERY_TIMEOUT_MS,
       ),
     });
   } finally {
@@ -113,18 +120,18 @@ export async function inference(
     id: "inference",
     title: "inference continues on the other replica",
     outcome:
-      outage <= OUTAGE_MS
+      outage <= MAX_OUTAGE_MS
         ? pass(
             `${watched.samples.length - bad.length} of ${watched.samples.length} answered, at most ${Math.round(outage)} ms without a response`,
           )
         : fail(
-            `${Math.round(outage)} ms without a response (${bad[0]?.failure ?? "slow"}), and ${OUTAGE_MS} ms are allowed`,
+            `${Math.round(outage)} ms without a response (${bad[0]?.failure ?? "slow"}), and ${MAX_OUTAGE_MS} ms are allowed`,
             "see the gateway's checks",
           ),
   });
   return {
     checks,
-    figures: figuresOf([watched], OUTAGE_MS),
-    lanes: [{ label: "done on purpose", stretches: faults }, laneOf(watched)],
+    figures: outageFigures([watched], MAX_OUTAGE_MS),
+    lanes: [{ label: "done on purpose", stretches: faults }, probeLane(watched)],
   };
 }

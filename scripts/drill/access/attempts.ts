@@ -4,21 +4,21 @@ import type { Party } from "../../../constructs/tailnet/parties";
 import { mayReach } from "../../../constructs/tailnet/may-reach";
 import type { TailnetPolicy } from "../../../constructs/tailnet/policy";
 
-export interface Attempt {
+export interface ConnectionAttempt {
   readonly to: Party;
   readonly port: number;
   readonly granted: boolean;
 }
 
 /** A port that no grant names. It represents all such ports. */
-const ANY_OTHER = 9;
+const UNLISTED_PORT = 9;
 
 /** Returns the TCP ports to test: each one that a grant names (both ends of a range), SSH, and one unlisted port. */
-export function triedPorts({ grants }: Pick<TailnetPolicy, "grants">): number[] {
+export function portsToTest({ grants }: Pick<TailnetPolicy, "grants">): number[] {
   const named = grants.flatMap(({ ip }) =>
     ip.flatMap((entry) => /^tcp:(\d+)(?:-(\d+))?$/.exec(entry)?.slice(1) ?? []).flatMap((port) => port ?? []),
   );
-  return [...new Set([...named.map(Number), CLUSTER_PORTS.ssh, ANY_OTHER])].sort((a, b) => a - b);
+  return [...new Set([...named.map(Number), CLUSTER_PORTS.ssh, UNLISTED_PORT])].sort((a, b) => a - b);
 }
 
 /**
@@ -27,23 +27,23 @@ export function triedPorts({ grants }: Pick<TailnetPolicy, "grants">): number[] 
  * @param machines the environment's machines; traffic between two that the platform does not tag is not tested
  * @param people groups whose access a machine with a user identity may also have
  */
-export function attemptsOf(
+export function planAttempts(
   policy: Pick<TailnetPolicy, "grants" | "ownedTags" | "sharedTags">,
   from: Party,
   machines: readonly Party[],
   people: readonly string[] = [],
-): Attempt[] {
+): ConnectionAttempt[] {
   const tags = [...policy.ownedTags, ...policy.sharedTags];
   const isOurs = ({ known }: Party): boolean => known.some((tag) => tags.includes(tag));
   const isPeer = machines.some(({ address }) => address === from.address) && !isOurs(from);
   const reaches = (sources: readonly string[], to: Party, port: number): boolean =>
     sources.some((src) => [...to.known, to.address].some((dst) => mayReach(policy, src, dst, "tcp", port)));
-  const isUndecided = ({ to, port, granted }: Attempt): boolean =>
+  const isUndecided = ({ to, port, granted }: ConnectionAttempt): boolean =>
     !granted && Boolean(to.keepsIdentity || (from.keepsIdentity && reaches(people, to, port)));
   return machines
     .filter((to) => to.address !== from.address && (isOurs(to) || !isPeer))
     .flatMap((to) =>
-      triedPorts(policy).map((port) => ({ to, port, granted: reaches([...from.known, from.address], to, port) })),
+      portsToTest(policy).map((port) => ({ to, port, granted: reaches([...from.known, from.address], to, port) })),
     )
     .filter((attempt) => !isUndecided(attempt));
 }
@@ -52,7 +52,11 @@ export function attemptsOf(
  * Fills in the address and identity of the local probe host (the one without an address) if it is one of the
  * environment's machines, such as the legacy host.
  */
-export function identified<T extends Party>(host: T, machines: readonly Party[], ownAddresses: readonly string[]): T {
+export function identifyLocalHost<T extends Party>(
+  host: T,
+  machines: readonly Party[],
+  ownAddresses: readonly string[],
+): T {
   const same = host.address === "" ? machines.find(({ address }) => ownAddresses.includes(address)) : undefined;
   if (!same) return host;
   // A tagged machine has lost its user's groups.

@@ -8,10 +8,10 @@ import { formatTable } from "../../command/format";
 import { EXIT } from "../../command/exit-codes";
 import type { Connection, ProbeHost } from "../../systems/connection";
 import { groupBy } from "../../command/collections";
-import { attemptsOf, identified, type Attempt } from "./attempts";
-import { reachedFrom } from "./connections";
+import { planAttempts, identifyLocalHost, type ConnectionAttempt } from "./attempts";
+import { findReachableTargets } from "./connections";
 
-interface Seen {
+interface ConnectionResult {
   readonly from: string;
   readonly to: string;
   readonly port: number;
@@ -23,7 +23,7 @@ interface Seen {
  * Registers `gvfx drill access`.
  * @param listProbeHosts returns the machines to connect from; by default, the connection's probe hosts
  */
-export function registerAccess(
+export function registerAccessDrill(
   drill: Command,
   run: ActionFactory,
   listProbeHosts: (connection: Connection) => readonly ProbeHost[] = (connection) => connection.probeHosts(),
@@ -46,55 +46,56 @@ Exit status: 0 access matches the policy, 1 it does not.`,
         const policy = tailnetPolicy(env);
         const machines = tailnetMachines(env);
         const ownAddresses = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
-        const probeHosts = listProbeHosts(connection).map((host) => identified(host, machines, ownAddresses));
+        const probeHosts = listProbeHosts(connection).map((host) => identifyLocalHost(host, machines, ownAddresses));
         const people = [env.tailnet.operatorGroup, env.tailnet.userGroup];
-        const looks = probeHosts.map((from) => ({ from, attempts: attemptsOf(policy, from, machines, people) }));
-        const first = await reachedBy(looks, signal);
-        for (const { from, attempts } of looks) say(`${from.name}: ${attempts.length} connections tried`);
+        const plans = probeHosts.map((from) => ({ from, attempts: planAttempts(policy, from, machines, people) }));
+        const first = await attemptConnections(plans, signal);
+        for (const { from, attempts } of plans) say(`${from.name}: ${attempts.length} connections tried`);
         // Hundreds of parallel connections can time out on a small machine, so granted ones that failed are retried
         // separately.
-        const late = looks.map(({ from, attempts }) => ({
+        const late = plans.map(({ from, attempts }) => ({
           from,
           attempts: attempts.filter((it) => it.granted && !first.has(formatConnection(from, it))),
         }));
-        const again = await reachedBy(late, signal);
-        const all = looks.flatMap(({ from, attempts }) =>
-          attempts.map((it): Seen => {
+        const again = await attemptConnections(late, signal);
+        const all = plans.flatMap(({ from, attempts }) =>
+          attempts.map((it): ConnectionResult => {
             const key = formatConnection(from, it);
             const reached = first.has(key) || again.has(key);
             return { from: from.name, to: it.to.name, port: it.port, granted: it.granted, reached };
           }),
         );
         const wrong = all.filter(({ granted, reached }) => granted !== reached);
-        printResult({ connections: all }, () => told(all, wrong));
+        printResult({ connections: all }, () => formatAccessReport(all, wrong));
         return wrong.length === 0 ? EXIT.ok : EXIT.failed;
       }),
     );
 }
 
-interface Look {
+interface HostAttempts {
   readonly from: ProbeHost;
-  readonly attempts: readonly Attempt[];
+  readonly attempts: readonly ConnectionAttempt[];
 }
 
-const formatConnection = (from: ProbeHost, { to, port }: Attempt): string => `${from.name} ${to.address}:${port}`;
+const formatConnection = (from: ProbeHost, { to, port }: ConnectionAttempt): string =>
+  `${from.name} ${to.address}:${port}`;
 
 /** Attempts the connections, and returns those that reached their target, formatted by `formatConnection`. */
-async function reachedBy(looks: readonly Look[], signal: AbortSignal): Promise<ReadonlySet<string>> {
+async function attemptConnections(plans: readonly HostAttempts[], signal: AbortSignal): Promise<ReadonlySet<string>> {
   const reached = await Promise.all(
-    looks
+    plans
       .filter(({ attempts }) => attempts.length > 0)
       .map(async ({ from, attempts }) => {
         const targets = attempts.map(({ to, port }) => `${to.address}:${port}`);
         // One derived signal per host, because a dozen child processes would otherwise listen on the same signal.
-        const answered = await reachedFrom(from, targets, AbortSignal.any([signal]));
+        const answered = await findReachableTargets(from, targets, AbortSignal.any([signal]));
         return [...answered].map((target) => `${from.name} ${target}`);
       }),
   );
   return new Set(reached.flat());
 }
 
-function told(all: readonly Seen[], wrong: readonly Seen[]): string {
+function formatAccessReport(all: readonly ConnectionResult[], wrong: readonly ConnectionResult[]): string {
   const reached = all.filter((it) => it.reached);
   const pairs = groupBy(reached, ({ from, to }) => `${from} ${to}`);
   const ways = [...pairs.values()].map((pair) => [pair[0].from, pair[0].to, pair.map(({ port }) => port).join(" ")]);
@@ -102,7 +103,7 @@ function told(all: readonly Seen[], wrong: readonly Seen[]): string {
     wrong.length === 0
       ? `All ${all.length} connections match the policy.`
       : `${wrong.length} of ${all.length} connections do not match the policy:`;
-  const mend = [
+  const fixHints = [
     "Open: another rule in the tailnet policy allows it.",
     "Closed: the platform's policy is not applied, or the machine is down; see: gvfx doctor, gvfx deploy foundation",
   ];
@@ -113,6 +114,6 @@ function told(all: readonly Seen[], wrong: readonly Seen[]): string {
     ...formatTable(
       wrong.map((it) => [it.from, it.to, `${it.port}`, it.reached ? "open, but not granted" : "closed, but granted"]),
     ),
-    ...(wrong.length > 0 ? mend : []),
+    ...(wrong.length > 0 ? fixHints : []),
   ].join("\n");
 }

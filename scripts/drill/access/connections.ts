@@ -2,14 +2,14 @@
 import type { ProbeHost } from "../../systems/connection";
 
 /** Connection timeout. A tailnet silently drops denied packets, and a relayed connection takes up to a second. */
-const SILENT_AFTER_S = 3;
-const AT_ONCE = 64;
+const CONNECT_TIMEOUT_SECONDS = 3;
+const MAX_PARALLEL_CONNECTIONS = 64;
 
 /**
  * Returns the targets that a host can reach. A refused connection counts as reached: only the port is closed.
  * @param targets each as `address:port`
  */
-export async function reachedFrom(
+export async function findReachableTargets(
   { run, name }: ProbeHost,
   targets: readonly string[],
   signal: AbortSignal,
@@ -17,7 +17,7 @@ export async function reachedFrom(
   const attempt = `sleep 0 2>&1 || exit 0
 said=$({
   LC_ALL=C bash -c "exec 3<>/dev/tcp/\${1%:*}/\${1#*:}" & connecting=$!
-  (sleep ${SILENT_AFTER_S} && kill $connecting) >/dev/null 2>&1 & timer=$!
+  (sleep ${CONNECT_TIMEOUT_SECONDS} && kill $connecting) >/dev/null 2>&1 & timer=$!
   wait $connecting; status=$?
   kill $timer 2>/dev/null
   exit $status
@@ -28,7 +28,7 @@ case $?:$said in
   *"No such file"*) echo "$said" ;;
   *) echo "silent $1" ;;
 esac`;
-  const script = `printf '%s\\n' ${targets.join(" ")} | xargs -P ${AT_ONCE} -n 1 bash -c '${attempt.replaceAll("'", "'\\''")}' bash\n`;
+  const script = `printf '%s\\n' ${targets.join(" ")} | xargs -P ${MAX_PARALLEL_CONNECTIONS} -n 1 bash -c '${attempt.replaceAll("'", "'\\''")}' bash\n`;
   const lines = await run(script, signal);
   const answered = lines.filter((line) => /^(reached|silent) /.test(line));
   if (answered.length !== targets.length)

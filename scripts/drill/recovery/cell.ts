@@ -4,10 +4,10 @@
  */
 import { Duration } from "../../../contracts/units";
 import type { LoadResult } from "../../lab/load/tally";
-import { measurePaging, type Paging, type Received } from "./paging";
-import type { RecoveryCell } from "./table";
+import { measurePaging, type PagingMeasurements, type ReceivedAlerts } from "./paging";
+import type { RecoveryCell } from "./matrix";
 
-export interface RecoveryLook {
+export interface LabHealth {
   /** Human-readable descriptions of what is unhealthy. */
   readonly problems: readonly string[];
   /** Jobs with fewer healthy allocations than desired. */
@@ -15,19 +15,19 @@ export interface RecoveryLook {
 }
 
 /** The lab operations that the recovery drill uses. */
-export interface RecoveryScene {
-  readonly look: () => Promise<RecoveryLook>;
+export interface RecoveryLab {
+  readonly checkHealth: () => Promise<LabHealth>;
   /** Starts the operation that the fault interrupts. @returns a function that ends the operation */
   readonly begin: (moment: RecoveryCell["moment"]) => Promise<() => Promise<void>>;
-  readonly takeAway: (fault: RecoveryCell["fault"]) => Promise<void>;
-  readonly bringBack: (fault: RecoveryCell["fault"]) => Promise<void>;
+  readonly injectFault: (fault: RecoveryCell["fault"]) => Promise<void>;
+  readonly healFault: (fault: RecoveryCell["fault"]) => Promise<void>;
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
   /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
   /** Probes until `signal` aborts, and returns the longest time in which no gateway served the API, in milliseconds. */
   readonly notServing: (signal: AbortSignal) => Promise<number>;
   /** Returns the alerts and heartbeats that the alert receiver has recorded. */
-  readonly received: () => Promise<Received>;
+  readonly received: () => Promise<ReceivedAlerts>;
   readonly deadManInterval: Duration;
   /** Returns epoch milliseconds, the alert receiver's time base. */
   readonly wallNow: () => number;
@@ -37,7 +37,7 @@ export interface RecoveryScene {
   readonly say: (line: string) => void;
 }
 
-export interface RecoveryResult extends Paging {
+export interface RecoveryResult extends PagingMeasurements {
   readonly fault: string;
   readonly moment: string;
   readonly lastsSeconds: number;
@@ -54,27 +54,27 @@ export interface RecoveryResult extends Paging {
 }
 
 /** The recovery time that the platform guarantees. */
-export const WELL_WITHIN = Duration.minutes(2);
+export const RECOVERY_TIME_LIMIT = Duration.minutes(2);
 /** An outage of trading or serving that lasts this long must have triggered a page. */
-export const PAGE_WITHIN = Duration.seconds(60);
+export const PAGE_TIME_LIMIT = Duration.seconds(60);
 /**
  * Time to wait for an alert to resolve. The guardian resolves it after a few healthy rounds, but may never do so if it
  * restarted after paging.
  */
-const RESOLVES_WITHIN = Duration.seconds(40);
+const ALERT_RESOLVE_TIMEOUT = Duration.seconds(40);
 /** A job that has not recovered within this time needs an operator. */
-export const NEEDS_A_HAND = Duration.minutes(5);
+export const RECOVERY_TIMEOUT = Duration.minutes(5);
 /** How long the lab must stay healthy. A job that is about to fail does so within its health check interval. */
-const STAYS_WELL = Duration.seconds(6);
-const LOOK_EVERY = Duration.seconds(1);
+const MIN_HEALTHY_TIME = Duration.seconds(6);
+const POLL_INTERVAL = Duration.seconds(1);
 
 /**
  * Injects one fault during one operation, and measures paging and recovery.
  * @throws Error if the lab is unhealthy before the fault, because the result would prove nothing
  */
-export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise<RecoveryResult> {
+export async function runCell(cell: RecoveryCell, scene: RecoveryLab): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
-  const before = await untilWell(scene, scene.now());
+  const before = await waitUntilHealthy(scene, scene.now());
   if (before.wellAt === undefined)
     throw new Error(
       `the lab is unhealthy, so a fault would show nothing: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
@@ -90,7 +90,7 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise
   const notServing = scene.notServing(stop.signal);
   const began = scene.now();
   let end = async (): Promise<void> => undefined;
-  let after: Awaited<ReturnType<typeof untilWell>>;
+  let after: Awaited<ReturnType<typeof waitUntilHealthy>>;
   let backAt: number;
   let faultAt: number;
   let extendedMs: number;
@@ -100,7 +100,7 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise
     try {
       if (momentFirst) end = await scene.begin(moment);
       faultAt = scene.wallNow();
-      await scene.takeAway(fault);
+      await scene.injectFault(fault);
       if (!momentFirst) end = await scene.begin(moment);
       await scene.wait(lasts);
       extendedMs = await waitUntil(
@@ -109,16 +109,20 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise
         async () => (await readPaging(scene, faultAt)).page !== null,
       );
     } finally {
-      await scene.bringBack(fault);
+      await scene.healFault(fault);
       backAt = scene.now();
       await end();
     }
-    after = await untilWell(scene, backAt);
+    after = await waitUntilHealthy(scene, backAt);
   } finally {
     stop.abort();
   }
   // An unresolved outage would suppress the next cell's page.
-  await waitUntil(scene, RESOLVES_WITHIN.milliseconds, async () => !(await readPaging(scene, faultAt)).unresolved);
+  await waitUntil(
+    scene,
+    ALERT_RESOLVE_TIMEOUT.milliseconds,
+    async () => !(await readPaging(scene, faultAt)).unresolved,
+  );
   const { unresolved: _unresolved, ...paging } = await readPaging(scene, faultAt);
   const loads = await traffic;
   const sum = (of: (load: LoadResult) => number): number => loads.reduce((all, load) => all + of(load), 0);
@@ -138,24 +142,20 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryScene): Promise
   };
 }
 
-async function readPaging(scene: RecoveryScene, from: number): Promise<ReturnType<typeof measurePaging>> {
+async function readPaging(scene: RecoveryLab, from: number): Promise<ReturnType<typeof measurePaging>> {
   return measurePaging(await scene.received(), from, scene.wallNow(), scene.deadManInterval);
 }
 
 /** Polls until `done` returns true or `atMostMs` elapses. Returns the milliseconds waited. */
-async function waitUntil(
-  { now, wait }: RecoveryScene,
-  atMostMs: number,
-  done: () => Promise<boolean>,
-): Promise<number> {
+async function waitUntil({ now, wait }: RecoveryLab, atMostMs: number, done: () => Promise<boolean>): Promise<number> {
   const from = now();
-  while (now() - from < atMostMs && !(await done())) await wait(LOOK_EVERY);
+  while (now() - from < atMostMs && !(await done())) await wait(POLL_INTERVAL);
   return now() - from;
 }
 
 /** Waits until the lab stays healthy. `wellAt` is when it became healthy, or undefined after a timeout. */
-async function untilWell(
-  { look, now, wait }: RecoveryScene,
+async function waitUntilHealthy(
+  { checkHealth: look, now, wait }: RecoveryLab,
   from: number,
 ): Promise<{
   readonly wellAt: number | undefined;
@@ -165,24 +165,24 @@ async function untilWell(
   const away: Record<string, number> = {};
   let since: number | undefined;
   let problems: readonly string[] = [];
-  while (now() - from <= NEEDS_A_HAND.milliseconds) {
+  while (now() - from <= RECOVERY_TIMEOUT.milliseconds) {
     const seen = await look();
     const at = now();
     for (const job of seen.away) away[job] = Math.round((at - from) / 1_000);
     problems = seen.problems;
     since = problems.length === 0 ? (since ?? at) : undefined;
-    if (since !== undefined && at - since >= STAYS_WELL.milliseconds) return { wellAt: since, away, problems };
-    await wait(LOOK_EVERY);
+    if (since !== undefined && at - since >= MIN_HEALTHY_TIME.milliseconds) return { wellAt: since, away, problems };
+    await wait(POLL_INTERVAL);
   }
   return { wellAt: undefined, away, problems };
 }
 
 /** Returns whether trading or serving stopped for a minute with neither a timely page nor a withheld heartbeat. */
-export function wasSilent({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
-  const paged = page !== null && page.afterSeconds <= PAGE_WITHIN.seconds;
-  return Math.max(noWorkerMs, notServingMs) >= PAGE_WITHIN.milliseconds && !paged && !heartbeatWithheld;
+export function isSilentOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
+  const paged = page !== null && page.afterSeconds <= PAGE_TIME_LIMIT.seconds;
+  return Math.max(noWorkerMs, notServingMs) >= PAGE_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;
 }
 
-export function recovered({ wellAfterSeconds, twoWorkersMs }: RecoveryResult): boolean {
-  return wellAfterSeconds !== null && wellAfterSeconds <= WELL_WITHIN.seconds && twoWorkersMs === 0;
+export function hasRecoveredInTime({ wellAfterSeconds, twoWorkersMs }: RecoveryResult): boolean {
+  return wellAfterSeconds !== null && wellAfterSeconds <= RECOVERY_TIME_LIMIT.seconds && twoWorkersMs === 0;
 }

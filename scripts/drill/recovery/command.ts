@@ -11,8 +11,15 @@ import { parseList, parseSubset, parsePositiveInteger } from "../../command/opti
 import { EXIT } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 import { Interrupted } from "../../command/errors";
-import { PAGE_WITHIN, recovered, runCell, wasSilent, WELL_WITHIN, type RecoveryResult } from "./cell";
-import { openRecovery } from "./lab";
+import {
+  PAGE_TIME_LIMIT,
+  hasRecoveredInTime,
+  runCell,
+  isSilentOutage,
+  RECOVERY_TIME_LIMIT,
+  type RecoveryResult,
+} from "./cell";
+import { openRecoveryLab } from "./lab";
 import {
   quickCells,
   RECOVERY_FAULTS,
@@ -20,7 +27,7 @@ import {
   sampleCells,
   whyNotApplicable,
   type RecoveryCell,
-} from "./table";
+} from "./matrix";
 
 interface RecoveryFlags {
   readonly quick: boolean;
@@ -30,17 +37,21 @@ interface RecoveryFlags {
   readonly lasts: readonly Duration[];
 }
 
-const FAULTS = RECOVERY_FAULTS.map(({ id }) => id);
-const MOMENTS = RECOVERY_MOMENTS.map(({ id }) => id);
-const LASTS = [Duration.seconds(20), Duration.seconds(90), Duration.minutes(10)];
+const FAULT_IDS = RECOVERY_FAULTS.map(({ id }) => id);
+const MOMENT_IDS = RECOVERY_MOMENTS.map(({ id }) => id);
+const DEFAULT_FAULT_DURATIONS = [Duration.seconds(20), Duration.seconds(90), Duration.minutes(10)];
 const DEFAULT_SEED = 1;
-const FOLDER = ".gvfx/lab/recovery";
+const RESULTS_FOLDER = ".gvfx/lab/recovery";
 
 /**
  * Registers `gvfx drill recovery`.
  * @param open opens the lab to drill; by default, the local lab
  */
-export function registerRecovery(drill: Command, run: ActionFactory, open: typeof openRecovery = openRecovery): void {
+export function registerRecoveryDrill(
+  drill: Command,
+  run: ActionFactory,
+  open: typeof openRecoveryLab = openRecoveryLab,
+): void {
   drill
     .command("recovery")
     .description("break each component, measure the time to page, and check automatic recovery")
@@ -51,17 +62,19 @@ export function registerRecovery(drill: Command, run: ActionFactory, open: typeo
         .conflicts(["quick", "moments", "lasts"]),
     )
     .addOption(
-      new Option("--faults <ids>", "only these faults").argParser(parseSubset("fault", FAULTS)).default(FAULTS, "all"),
+      new Option("--faults <ids>", "only these faults")
+        .argParser(parseSubset("fault", FAULT_IDS))
+        .default(FAULT_IDS, "all"),
     )
     .addOption(
       new Option("--moments <ids>", "only these moments")
-        .argParser(parseSubset("moment", MOMENTS))
-        .default(MOMENTS, "all"),
+        .argParser(parseSubset("moment", MOMENT_IDS))
+        .default(MOMENT_IDS, "all"),
     )
     .addOption(
       new Option("--lasts <times>", "how long each fault lasts")
         .argParser((text: string) => parseList(text).map((time) => Duration.parse(time)))
-        .default(LASTS, LASTS.join(",")),
+        .default(DEFAULT_FAULT_DURATIONS, DEFAULT_FAULT_DURATIONS.join(",")),
     )
     .option("--json", "print the results as JSON", false)
     .addHelpText(
@@ -76,8 +89,8 @@ ${RECOVERY_MOMENTS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n
 Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fault until it has paged: 20 to 65 s.
 --seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
 
-It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${FOLDER}.
-Exit status: 0 if the lab always recovered within ${WELL_WITHIN}, two workers never ran at once, and every outage of ${PAGE_WITHIN} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT.interrupted} interrupted.`,
+It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${RESULTS_FOLDER}.
+Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, and every outage of ${PAGE_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, printResult, json, write, signal }, flags: RecoveryFlags, command: Command) => {
@@ -87,7 +100,7 @@ Exit status: 0 if the lab always recovered within ${WELL_WITHIN}, two workers ne
         );
         const seed = flags.seed ?? (selected ? undefined : DEFAULT_SEED);
         const startedAt = new Date();
-        const wanted = flags.quick ? quickCells() : cellsOf({ ...flags, seed });
+        const wanted = flags.quick ? quickCells() : selectCells({ ...flags, seed });
         const cells = wanted.filter(({ fault }) => !whyNotApplicable(fault, env, lab));
         if (cells.length === 0)
           throw new Error(
@@ -103,8 +116,8 @@ Exit status: 0 if the lab always recovered within ${WELL_WITHIN}, two workers ne
               `\n${index + 1}/${cells.length} ${cell.fault.title} lost for ${cell.lasts}${cell.atMost ? ` to ${cell.atMost}` : ""}, during ${cell.moment.title}`,
             );
             results.push(await runCell(cell, scene));
-            keep(results, seed, startedAt);
-            say(outcome(results.at(-1)!));
+            saveResults(results, seed, startedAt);
+            say(formatCellOutcome(results.at(-1)!));
             // Stop here: what this run left broken would distort the next run's result.
             if (results.at(-1)!.wellAfterSeconds === null) break;
           }
@@ -113,14 +126,15 @@ Exit status: 0 if the lab always recovered within ${WELL_WITHIN}, two workers ne
         } finally {
           await close();
         }
-        const all = results.length === cells.length && results.every(recovered) && !results.some(wasSilent);
+        const all =
+          results.length === cells.length && results.every(hasRecoveredInTime) && !results.some(isSilentOutage);
         printResult({ passed: all, seed, results }, () => `\n${recoveryTable(results)}`);
         return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
       }),
     );
 }
 
-function cellsOf({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryCell[] {
+function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryCell[] {
   if (seed !== undefined) return sampleCells(seed).filter(({ fault }) => faults.includes(fault.id));
   return lasts.flatMap((time) =>
     RECOVERY_FAULTS.filter(({ id }) => faults.includes(id)).flatMap((fault) =>
@@ -132,15 +146,15 @@ function cellsOf({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryCell[
 /**
  * Writes the results to newest.json. A seeded sample also gets its own file, which a partial rerun does not overwrite.
  */
-function keep(results: readonly RecoveryResult[], seed: number | undefined, startedAt: Date): void {
-  mkdirSync(FOLDER, { recursive: true });
+function saveResults(results: readonly RecoveryResult[], seed: number | undefined, startedAt: Date): void {
+  mkdirSync(RESULTS_FOLDER, { recursive: true });
   const text = `${JSON.stringify({ version: 1, seed, results }, null, 2)}\n`;
-  writeFileSync(join(FOLDER, "newest.json"), text);
+  writeFileSync(join(RESULTS_FOLDER, "newest.json"), text);
   if (seed !== undefined)
-    writeFileSync(join(FOLDER, `seed-${seed}-${startedAt.toISOString().replaceAll(":", "")}.json`), text);
+    writeFileSync(join(RESULTS_FOLDER, `seed-${seed}-${startedAt.toISOString().replaceAll(":", "")}.json`), text);
 }
 
-function outcome(result: RecoveryResult): string {
+function formatCellOutcome(result: RecoveryResult): string {
   const { wellAfterSeconds, twoWorkersMs, problems } = result;
   const workers = twoWorkersMs > 0 ? `; TWO WORKERS for ${twoWorkersMs} ms` : "";
   const recovery =
@@ -152,7 +166,7 @@ function outcome(result: RecoveryResult): string {
 
 function formatPage(result: RecoveryResult): string {
   const page = result.page ? `${result.page.afterSeconds} s (${result.page.kind})` : "no page";
-  if (wasSilent(result)) return `${page}, SILENT OUTAGE`;
+  if (isSilentOutage(result)) return `${page}, SILENT OUTAGE`;
   if (RECOVERY_FAULTS.some(({ id, stopsReceiver }) => id === result.fault && stopsReceiver))
     return `${page}, the receiver was down too`;
   return result.heartbeatWithheld ? `${page}, heartbeat withheld` : page;

@@ -2,57 +2,57 @@
 import { nodeWithoutData, type Environment, type Lab } from "../../../environments/schema";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import { labBreaker } from "../../lab/break/command";
-import type { Broken } from "../../lab/break/ledger";
+import { createLabFaultInjector } from "../../lab/break/command";
+import type { FaultRecord } from "../../lab/break/ledger";
 import { startLoad } from "../../lab/load/generator";
 import { collectStatus } from "../../lab/status/collect";
 import { Engine } from "../../systems/docker";
 import { connect } from "../../systems/connect";
-import { json, request } from "../../systems/http";
+import { parseJsonBody, request } from "../../systems/http";
 import { labMachines, publishedAddress } from "../../systems/lab/machines";
 import { NomadOperator } from "../../systems/nomad/operator";
 import { readSecretValue } from "../../systems/secrets";
-import { openLabScene, published } from "../lab-scene";
-import { original, withVersion } from "../job-variants";
-import { WELL_WITHIN, type RecoveryScene } from "./cell";
-import { receivedSchema } from "./paging";
-import { measureNotServing } from "./serving";
-import type { RecoveryFault } from "./table";
+import { openDrillLab, publishedUrl } from "../local-lab";
+import { withoutDrillChanges, withVersion } from "../job-variants";
+import { RECOVERY_TIME_LIMIT, type RecoveryLab } from "./cell";
+import { receivedAlertsSchema } from "./paging";
+import { measureApiDowntime } from "./api-downtime";
+import type { RecoveryFault } from "./matrix";
 
 /** Request rate per gateway: enough to detect a one-second gap. */
 const REQUESTS_PER_SECOND = 5;
 /** Delay between restoring two groups of machines, to simulate some starting more slowly than others. */
-const BETWEEN = Duration.seconds(30);
+const STAGGERED_START_DELAY = Duration.seconds(30);
 /**
  * Machines that a power failure spares: those that provide access to the lab, and those that simulate external systems.
  */
-const STAYS = ["operator", "control", "registry", "exchange", "device", "guest", "exit", "legacy"];
+const SPARED_MACHINES = ["operator", "control", "registry", "exchange", "device", "guest", "exit", "legacy"];
 
-export async function openRecovery(
+export async function openRecoveryLab(
   env: Environment,
   lab: Lab,
   { signal, say }: { readonly signal: AbortSignal; readonly say: (line: string) => void },
-): Promise<{ readonly scene: RecoveryScene; readonly close: () => Promise<void> }> {
+): Promise<{ readonly scene: RecoveryLab; readonly close: () => Promise<void> }> {
   const engine = new Engine();
   const machines = labMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
-  const receiver = published(
+  const receiver = publishedUrl(
     machines.find(({ role }) => role === "exchange")!,
     lab.exchange.alertsPort,
   );
-  const gateways = nodes.map((node) => published(node, env.ports.api));
-  const breaker = labBreaker(env, lab, engine);
+  const gateways = nodes.map((node) => publishedUrl(node, env.ports.api));
+  const breaker = createLabFaultInjector(env, lab, engine);
   const token = await readSecretValue(connect(env), "API_TOKEN");
-  const { scene, close, workers } = await openLabScene(env, lab, { signal, say });
+  const { scene, close, workers } = await openDrillLab(env, lab, { signal, say });
   const operator = new NomadOperator(connect(env).nomad("operator"));
   const versions = new Set<string>();
-  let broken: readonly Broken[] = [];
+  let broken: readonly FaultRecord[] = [];
 
   const names = ({ at }: RecoveryFault): string[] =>
     at.flatMap((target) => {
       if (typeof target === "string") return [target];
       if (target.role === "everything")
-        return machines.filter(({ name }) => !STAYS.includes(name)).map(({ name }) => name);
+        return machines.filter(({ name }) => !SPARED_MACHINES.includes(name)).map(({ name }) => name);
       return nodes
         .filter(
           ({ name }) => target.role === "nodes" || (name === env.dataPlane.node) === (target.role === "data-node"),
@@ -62,7 +62,7 @@ export async function openRecovery(
   const other = nodeWithoutData(env).name;
   /** Retries a request to machines that may still be starting after a fault. */
   const whenReachable = async <T>(send: () => Promise<T>): Promise<T> => {
-    const deadline = scene.now() + WELL_WITHIN.milliseconds;
+    const deadline = scene.now() + RECOVERY_TIME_LIMIT.milliseconds;
     for (;;) {
       try {
         return await send();
@@ -82,13 +82,13 @@ export async function openRecovery(
       wallNow: Date.now,
       deadManInterval: env.alerts.deadManInterval,
       received: async () =>
-        receivedSchema.parse(
-          json(await whenReachable(() => request(`${receiver}/lab/alerts`)), "the lab's alert receiver"),
+        receivedAlertsSchema.parse(
+          parseJsonBody(await whenReachable(() => request(`${receiver}/lab/alerts`)), "the lab's alert receiver"),
         ),
-      notServing: (ends) => measureNotServing(gateways, token, ends),
-      look: async () => {
+      notServing: (ends) => measureApiDowntime(gateways, token, ends),
+      checkHealth: async () => {
         const { jobs, problems } = await collectStatus(env, lab, { engine });
-        const deploys = await deploying(operator, jobs);
+        const deploys = await findDeployingJobs(operator, jobs);
         return {
           problems: [
             ...problems.map(({ what }) => what),
@@ -111,15 +111,15 @@ export async function openRecovery(
         say(`${other} is drained`);
         return () => whenReachable(() => operator.open(other));
       },
-      takeAway: async (fault) => {
+      injectFault: async (fault) => {
         broken = await breaker.break(fault.action, names(fault), {}, say);
       },
-      bringBack: async ({ nodesComeBack }) => {
+      healFault: async ({ nodesComeBack }) => {
         if (nodesComeBack) {
-          const isNode = ({ name }: Broken): boolean => nodes.some((node) => node.name === name);
+          const isNode = ({ name }: FaultRecord): boolean => nodes.some((node) => node.name === name);
           const first = broken.filter((entry) => isNode(entry) === (nodesComeBack === "first"));
           await breaker.heal({ entries: first }, say);
-          await scene.wait(BETWEEN);
+          await scene.wait(STAGGERED_START_DELAY);
         }
         await breaker.heal({ entries: broken }, say);
       },
@@ -140,7 +140,7 @@ export async function openRecovery(
     close: async () => {
       for (const id of versions) {
         const job = await operator.job(id);
-        if (job && id !== JOBS.worker) await operator.register(original(job));
+        if (job && id !== JOBS.worker) await operator.register(withoutDrillChanges(job));
       }
       await close();
     },
@@ -148,7 +148,7 @@ export async function openRecovery(
 }
 
 /** Returns the jobs whose latest deployment has not finished. */
-async function deploying(operator: NomadOperator, jobs: readonly { readonly id: string }[]): Promise<string[]> {
+async function findDeployingJobs(operator: NomadOperator, jobs: readonly { readonly id: string }[]): Promise<string[]> {
   const states = await Promise.all(
     jobs.map(async ({ id }) => ({ id, state: await operator.deployment(id).catch(() => undefined) })),
   );

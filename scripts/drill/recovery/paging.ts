@@ -4,22 +4,22 @@
 import { z } from "zod";
 import type { Duration } from "../../../contracts/units";
 
-const time = z.iso.datetime().transform((text) => Date.parse(text));
+const epochMsSchema = z.iso.datetime().transform((text) => Date.parse(text));
 const alertSchema = z
-  .object({ at: time, kind: z.string(), severity: z.string(), summary: z.string(), causes: z.string() })
+  .object({ at: epochMsSchema, kind: z.string(), severity: z.string(), summary: z.string(), causes: z.string() })
   .partial();
 
 /** The response to GET /lab/alerts, with times in milliseconds since 1970. */
-export const receivedSchema = z.object({
-  alerts: z.array(z.object({ at: time, body: alertSchema.catch({}) })),
+export const receivedAlertsSchema = z.object({
+  alerts: z.array(z.object({ at: epochMsSchema, body: alertSchema.catch({}) })),
   // Drop the backup's heartbeats, which name their sender. They would mask missing heartbeats from the guardian.
   heartbeats: z
-    .array(z.object({ at: time, of: z.string().optional() }))
+    .array(z.object({ at: epochMsSchema, of: z.string().optional() }))
     .transform((beats) => beats.filter(({ of }) => of === undefined)),
 });
-export type Received = z.output<typeof receivedSchema>;
+export type ReceivedAlerts = z.output<typeof receivedAlertsSchema>;
 
-export interface Paging {
+export interface PagingMeasurements {
   /** The first critical alert, with its delay from the start of the fault; null if none arrived. */
   readonly page: { readonly afterSeconds: number; readonly kind: string; readonly summary: string } | null;
   /** Ids of the causes that critical alerts named, in order. */
@@ -43,11 +43,11 @@ const toSeconds = (ms: number): number => Math.ceil(ms / 1_000);
  * @param to end of the observation, in epoch milliseconds
  */
 export function measurePaging(
-  { alerts, heartbeats }: Received,
+  { alerts, heartbeats }: ReceivedAlerts,
   from: number,
   to: number,
   deadManInterval: Duration,
-): Paging & { readonly unresolved: boolean } {
+): PagingMeasurements & { readonly unresolved: boolean } {
   // An alert that was raised earlier and delivered late belongs to another fault.
   const raised = alerts.filter(({ at, body }) => Math.min(at, body.at ?? at) >= from);
   const critical = raised.filter(({ body }) => body.severity === "critical");

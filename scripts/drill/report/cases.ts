@@ -1,10 +1,10 @@
 /** Renders the report's section for each case: expected and actual results, and one timeline per repetition. */
-import { html, raw, type Html } from "../../deploy/preview/page/html";
+import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { pluralize } from "../../command/format";
-import { passed, type CaseRun } from "../result";
-import { mark } from "./glance";
+import { hasRunPassed, type CaseRun } from "../result";
+import { passFailMark } from "./overview";
 import { timelineHtml } from "./timeline";
-import { instantText, timeOrNever, timeText } from "./words";
+import { formatUtcTime, formatOptionalDuration, formatDurationMs } from "./format";
 
 export function caseSections(runs: readonly CaseRun[]): Html {
   const groups = [...new Set(runs.map(({ group }) => group))];
@@ -26,13 +26,13 @@ ${runs.map((run) => repetition(run, `${caseId}-${run.repetition}`))}
 
 function expectationTable(runs: readonly CaseRun[]): Html {
   const all = [...new Set(runs.flatMap(({ expectations }) => expectations.map(({ what }) => what)))];
-  if (all.length === 0) return raw("");
+  if (all.length === 0) return rawHtml("");
   return html`<div class="table"><table class="expectations"><thead><tr><th scope="col">expected</th>${runs.map(({ repetition }) => html`<th scope="col">repetition ${repetition}</th>`)}</tr></thead>
 <tbody>${all.map(
     (what) =>
       html`<tr><th scope="row">${what}</th>${runs.map(({ repetition, expectations }) => {
         const own = expectations.find((expectation) => expectation.what === what);
-        return html`<td data-label="repetition ${repetition}"><div>${own ? html`${mark(own.held)} ${own.found}` : "–"}</div></td>`;
+        return html`<td data-label="repetition ${repetition}"><div>${own ? html`${passFailMark(own.held)} ${own.found}` : "–"}</div></td>`;
       })}</tr>`,
   )}</tbody></table></div>`;
 }
@@ -41,26 +41,26 @@ function repetition(run: CaseRun, id: string): Html {
   const { repetition: nth, startedAt, error, recoveredMs, expectations } = run;
   const brokeOff = `the drill aborted, so this run is inconclusive. ${error}`;
   if (error !== null)
-    return html`<figure class="broken"><figcaption><strong>Repetition ${nth}</strong>, ${instantText(startedAt)}: ${brokeOff}</figcaption>
+    return html`<figure class="broken"><figcaption><strong>Repetition ${nth}</strong>, ${formatUtcTime(startedAt)}: ${brokeOff}</figcaption>
 ${run.stretches.length > 0 ? timelineHtml(run, id) : ""}</figure>`;
   const held = expectations.filter((expectation) => expectation.held).length;
-  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${mark(passed(run))} ${held} of ${pluralize(expectations.length, "expectation")} held; ${recoveredMs === null ? "not healthy in time" : `healthy ${timeText(recoveredMs)} after the end of the fault`}. <span class="quiet">${instantText(startedAt)}</span></figcaption>
+  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${passFailMark(hasRunPassed(run))} ${held} of ${pluralize(expectations.length, "expectation")} held; ${recoveredMs === null ? "not healthy in time" : `healthy ${formatDurationMs(recoveredMs)} after the end of the fault`}. <span class="quiet">${formatUtcTime(startedAt)}</span></figcaption>
 ${timelineHtml(run, id)}
-${details(run)}</figure>`;
+${measurementDetailsHtml(run)}</figure>`;
 }
 
-function details({
+function measurementDetailsHtml({
   measures,
   duplicates: { orders, ordersSent, ordersInOverlap, plainOrders, runs, rows },
 }: CaseRun): Html {
   const line = (name: string, value: (policy: "lease" | "plain") => string): Html =>
     html`<tr><th scope="row">${name}</th><td data-label="lease"><div>${value("lease")}</div></td><td data-label="plain"><div>${value("plain")}</div></td></tr>`;
   return html`<details><summary>In figures</summary><div class="table"><table><thead><tr><th scope="col">measured</th><th scope="col">lease</th><th scope="col">plain</th></tr></thead><tbody>
-${line("overlap, observed", (policy) => timeText(measures[policy].overlapMs))}
-${line("overlap, at most", (policy) => timeText(measures[policy].overlapAtMostMs))}
-${line("overlap at the exchange", (policy) => timeText(measures[policy].connectionOverlapMs))}
-${line("longest gap", (policy) => timeText(measures[policy].longestGapMs))}
-${line("time to a stable worker", (policy) => timeOrNever(measures[policy].downForMs, "not by the end"))}
+${line("overlap, observed", (policy) => formatDurationMs(measures[policy].overlapMs))}
+${line("overlap, at most", (policy) => formatDurationMs(measures[policy].overlapAtMostMs))}
+${line("overlap at the exchange", (policy) => formatDurationMs(measures[policy].connectionOverlapMs))}
+${line("longest gap", (policy) => formatDurationMs(measures[policy].longestGapMs))}
+${line("time to a stable worker", (policy) => formatOptionalDuration(measures[policy].downForMs, "not by the end"))}
 ${line("workers started", (policy) => String(measures[policy].starts))}
 ${line("first worker uninterrupted", (policy) => (measures[policy].undisturbed ? "yes" : "no"))}
 </tbody></table></div>

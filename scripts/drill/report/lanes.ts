@@ -1,10 +1,10 @@
 /** Assigns workers to timeline lanes: one lane per node, plus another for each worker that ran there concurrently. */
 import type { Interval } from "../analysis-intervals";
-import { FROZEN_AFTER_MS, TICK_MS, type CaseRun, type LeasePhase, type Policy, type Stretch } from "../result";
+import { FROZEN_AFTER_MS, TICK_MS, type CaseRun, type LeasePhase, type Policy, type RunningInterval } from "../result";
 
 export interface Lane {
   readonly node: string;
-  readonly stretches: readonly (Stretch & {
+  readonly stretches: readonly (RunningInterval & {
     /** The worker's number within its policy, from 1 in start order. */ readonly ordinal: number;
   })[];
   readonly phases: readonly (Interval & Pick<LeasePhase, "phase" | "reason" | "allocation">)[];
@@ -14,7 +14,7 @@ export interface Lane {
  * Returns one policy's lanes for a run.
  * @param nodes in display order, including nodes without a worker, so that both policies' lanes match
  */
-export function lanesOf(policy: Policy, run: CaseRun, nodes: readonly string[]): Lane[] {
+export function assignLanes(policy: Policy, run: CaseRun, nodes: readonly string[]): Lane[] {
   const own = run.stretches
     .filter((stretch) => stretch.policy === policy && stretch.to > run.from && stretch.from < run.to)
     .sort((a, b) => a.from - b.from);
@@ -35,13 +35,13 @@ export function lanesOf(policy: Policy, run: CaseRun, nodes: readonly string[]):
     return rows.map((stretches, index) => ({
       node,
       stretches,
-      phases: policy === "lease" && index === 0 ? phasesOn(node, run) : [],
+      phases: policy === "lease" && index === 0 ? phaseIntervalsOnNode(node, run) : [],
     }));
   });
 }
 
 /** Returns the nodes on which a worker of either policy ran or was in standby. */
-export function nodesOf({ stretches, phases }: CaseRun): string[] {
+export function workerNodeNames({ stretches, phases }: CaseRun): string[] {
   return [...new Set([...stretches, ...phases].map(({ node }) => node))].sort();
 }
 
@@ -50,7 +50,7 @@ export function nodesOf({ stretches, phases }: CaseRun): string[] {
  * also ends when its worker stopped, which a killed or frozen wrapper does not log. A final standby phase lasts until
  * the run ends.
  */
-function phasesOn(node: string, { phases, stretches, from, to }: CaseRun): Lane["phases"] {
+function phaseIntervalsOnNode(node: string, { phases, stretches, from, to }: CaseRun): Lane["phases"] {
   const own = phases.filter((phase) => phase.node === node).sort((a, b) => a.at - b.at);
   // Phases logged before the run are not recorded, so assume that a worker running at the start holds the lease.
   const held = stretches.find(

@@ -2,9 +2,9 @@
 import { pluralize } from "../../command/format";
 import { POLICIES, TICK_MS, type Policy } from "../result";
 import type { DrillRecord } from "./json";
-import { earlierText, instantText, shortCommit, timeText } from "./words";
+import { describeEarlierRuns, formatUtcTime, shortCommit, formatDurationMs } from "./format";
 
-const VERDICTS: Readonly<Record<DrillRecord["verdict"], string>> = {
+const VERDICT_TEXTS: Readonly<Record<DrillRecord["verdict"], string>> = {
   held: "every expectation held",
   failed: "not every expectation held",
   incomplete: "every completed run passed, but some runs are missing",
@@ -15,29 +15,29 @@ export function drillSummary(record: DrillRecord): string {
   const { summary, notRun, brokeOff = [], earlier = [], machine, commit, createdAt, settings } = record;
   const runs = summary.reduce((sum, { measured }) => sum + measured, 0);
   return [
-    `${instantText(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, ${pluralize(settings.repetitions, "repetition")} per case: ${VERDICTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} ${brokeOff.length === 1 ? "was" : "were"} aborted and repeated` : ""}. Each figure is the worst of its repetitions, accurate to one tick (${TICK_MS} ms) at either end; the worker is the lab's double.`,
+    `${formatUtcTime(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, ${pluralize(settings.repetitions, "repetition")} per case: ${VERDICT_TEXTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} ${brokeOff.length === 1 ? "was" : "were"} aborted and repeated` : ""}. Each figure is the worst of its repetitions, accurate to one tick (${TICK_MS} ms) at either end; the worker is the lab's double.`,
     "",
     "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates | passed |",
     "|---|---|---|---|---|---|---|",
     ...summary.map(({ title, policies, duplicates, passed, runs: of, measured }) => {
       const times = (["overlapMs", "longestGapMs"] as const).flatMap((what) =>
         POLICIES.map((policy: Policy) =>
-          policies ? emphasized(policies[policy][what].worst, what === "overlapMs") : "not measured",
+          policies ? formatTimeCell(policies[policy][what].worst, what === "overlapMs") : "not measured",
         ),
       );
       const twice = duplicates.orders + duplicates.ordersInOverlap + duplicates.runs + duplicates.rows;
-      return `| ${escaped(title)} | ${times.join(" | ")} | ${measured > 0 ? `${twice} of ${pluralize(duplicates.ordersSent, "order")}` : "not measured"} | ${passed} of ${of} |`;
+      return `| ${escapeTableCell(title)} | ${times.join(" | ")} | ${measured > 0 ? `${twice} of ${pluralize(duplicates.ordersSent, "order")}` : "not measured"} | ${passed} of ${of} |`;
     }),
-    ...earlier.flatMap((it) => ["", earlierText(it, (name) => `\`${name}\``)]),
+    ...earlier.flatMap((it) => ["", describeEarlierRuns(it, (name) => `\`${name}\``)]),
     ...(notRun.length > 0 ? ["", "Not run:", "", ...notRun.map(({ title, why }) => `- ${title}: ${why}`)] : []),
   ].join("\n");
 }
 
-function emphasized(ms: number, isOverlap: boolean): string {
-  const text = timeText(ms).replaceAll("\u00a0", " ");
+function formatTimeCell(ms: number, isOverlap: boolean): string {
+  const text = formatDurationMs(ms).replaceAll("\u00a0", " ");
   return isOverlap && ms > 0 ? `**${text}**` : text;
 }
 
-function escaped(text: string): string {
+function escapeTableCell(text: string): string {
   return text.replaceAll("|", "\\|");
 }

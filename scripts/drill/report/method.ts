@@ -3,12 +3,12 @@ import { dataTable } from "../../deploy/preview/page/table";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { Size } from "../../../contracts/units";
 import { pluralize } from "../../command/format";
-import { runsMissing } from "../analysis-summary";
+import { countMissingRuns } from "../analysis-summary";
 import { FROZEN_AFTER_MS, TICK_MS, type DrillReport } from "../result";
-import { earlierText, instantText, POLICY_WORDS } from "./words";
+import { describeEarlierRuns, formatUtcTime, POLICY_DESCRIPTIONS } from "./format";
 
 /** The simulated parts of the lab that the drill depends on, each with a description. */
-const DOUBLES: readonly (readonly [string, string])[] = [
+const TEST_DOUBLES: readonly (readonly [string, string])[] = [
   [
     "the worker",
     "the lab's double of the app's worker: it connects to the exchange, ingests and trades, and writes a tick; the app's own worker may take longer to start and to stop",
@@ -35,12 +35,12 @@ export function methodHtml(): Html {
 <li>The exchange counts a connection as heard until its worker's last message, not until the socket is closed.</li>
 <li>Both policies went through the same fault at the same time, on the same machines. The plain policy's worker connects and trades alike, but keeps nothing in the database: duplicate ingestion runs and rows are the lease's alone.</li>
 </ul>
-<dl class="names"><dt>lease</dt><dd>${POLICY_WORDS.lease}</dd><dt>plain</dt><dd>${POLICY_WORDS.plain}</dd></dl>`;
+<dl class="names"><dt>lease</dt><dd>${POLICY_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${POLICY_DESCRIPTIONS.plain}</dd></dl>`;
 }
 
-export function doublesHtml(): Html {
+export function testDoublesHtml(): Html {
   return html`<p>Nomad, Consul, the lease, Docker, Postgres and the jobs are the real ones. These are substitutes:</p>
-${dataTable("doubles", ["part", "is"], DOUBLES)}`;
+${dataTable("doubles", ["part", "is"], TEST_DOUBLES)}`;
 }
 
 export function settingsHtml({ settings, machine, commit, createdAt, earlier = [] }: DrillReport): Html {
@@ -62,16 +62,16 @@ ${dataTable(
   ["setting", "value"],
   Object.entries(settings.values).map(([name, value]) => [html`<code>${name}</code>`, value]),
 )}
-${earlier.map((it) => html`<p>${earlierText(it)}</p>`)}`;
+${earlier.map((it) => html`<p>${describeEarlierRuns(it)}</p>`)}`;
 }
 
 export function notRunHtml(report: DrillReport): Html {
-  const missing = runsMissing(report);
+  const missing = countMissingRuns(report);
   const left =
     missing > 0
       ? html`<p>${pluralize(missing, "repetition")} of the requested cases ${missing === 1 ? "is" : "are"} missing: the drill ended early.</p>`
       : "";
-  const again = brokeOffHtml(report);
+  const again = abortedRunsHtml(report);
   if (report.notRun.length === 0)
     return html`${left || html`<p>Every case was run, as often as requested.</p>`}${again}`;
   return html`${left}${dataTable(
@@ -81,7 +81,7 @@ export function notRunHtml(report: DrillReport): Html {
   )}${again}`;
 }
 
-function brokeOffHtml({ brokeOff = [] }: DrillReport): Html | string {
+function abortedRunsHtml({ brokeOff = [] }: DrillReport): Html | string {
   if (brokeOff.length === 0) return "";
   return html`<h3 class="above-table">Repeated runs</h3>
 <p>In ${pluralize(brokeOff.length, "run")} the drill aborted, which is inconclusive; a later run replaces each.</p>
@@ -90,7 +90,7 @@ ${dataTable(
   ["case", "started", "why"],
   brokeOff.map(({ title, repetition, startedAt, error }) => [
     `${title}, repetition ${repetition}`,
-    instantText(startedAt),
+    formatUtcTime(startedAt),
     error,
   ]),
 )}`;

@@ -1,24 +1,24 @@
 /** The drill report's additions to the preview page's style sheet. */
-import { raw } from "../../deploy/preview/page/html";
+import { rawHtml } from "../../deploy/preview/page/html";
 
-const LIGHT =
+const LIGHT_COLORS =
   "--lease:#2460b0;--lease-pale:#6f9cd8;--plain:#7a5c00;--plain-pale:#b39644;--on-bar:#fff;--bad:#b3122b;--good:#1d6b3a;--stripe:#b3122b;--fault-tint:#f3e3cf;--fault-line:#9a3c00";
-const DARK =
+const DARK_COLORS =
   "--lease:#74a9f0;--lease-pale:#4677b8;--plain:#d9b756;--plain-pale:#967a2b;--on-bar:#101216;--bad:#ff8791;--good:#7fd39a;--stripe:#ff6b78;--fault-tint:#3a2a1a;--fault-line:#f5a765";
 /** The preview page's light colours, used for printing. */
-const LIGHT_BASE =
+const PRINT_BASE_COLORS =
   "--paper:#fff;--card:#fff;--ink:#1c1e22;--quiet:#4d535c;--line:#d5d0c4;--tint:#f3f0e8;--gold:#8a6700;--attention:#9a3c00;--attention-tint:#fdf0e2";
 
 /**
  * SVG stripe pattern that marks overlaps without relying on colour. It is defined once and referenced within the page.
  */
-export const PATTERNS = raw(
+export const SVG_PATTERNS = rawHtml(
   `<svg width="0" height="0" aria-hidden="true" class="patterns"><defs><pattern id="stripes" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect width="3" height="6" class="stripe"/></pattern></defs></svg>`,
 );
 
-export const STYLE = raw(`
-:root{${LIGHT}}
-@media (prefers-color-scheme:dark){:root{${DARK}}}
+export const STYLE = rawHtml(`
+:root{${LIGHT_COLORS}}
+@media (prefers-color-scheme:dark){:root{${DARK_COLORS}}}
 h1.held{color:var(--good)}
 h1.failed{color:var(--bad)}
 :focus-visible{outline:2px solid var(--gold);outline-offset:2px}
@@ -98,7 +98,7 @@ article details p{font-size:.92rem;color:var(--quiet)}
 @media (max-width:760px){.policies{grid-template-columns:1fr}.cases td,.cases td:nth-last-child(-n+2){width:auto}.cases .group th{display:block}}
 @media (prefers-reduced-motion:reduce){html{scroll-behavior:auto}}
 @media print{
-  :root{color-scheme:light;${LIGHT};${LIGHT_BASE}}
+  :root{color-scheme:light;${LIGHT_COLORS};${PRINT_BASE_COLORS}}
   *{-webkit-print-color-adjust:exact;print-color-adjust:exact}
   body{font-size:11px}
   nav,.up,details{display:none}

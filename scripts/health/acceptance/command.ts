@@ -6,37 +6,44 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { SIDES, type Side } from "../../systems/sides";
 import type { Connection } from "../../systems/connection";
 import { sectionsOptions, smokeOptions } from "./options";
-import { performer, type AcceptanceDependencies } from "./perform";
-import { runAcceptance, type AcceptanceCheck } from "./result";
-import { baselineSchema, compared, measure, SHAPE, type Baseline, type Workload } from "./perf";
-import { sectionChecks, type SectionsExpected } from "./sections";
+import { createAcceptanceActionFactory, type AcceptanceDependencies } from "./action";
+import { runAcceptanceChecks, type AcceptanceCheck } from "./result";
+import {
+  baselineSchema,
+  compareWithBaseline,
+  measureWorkloads,
+  DEFAULT_LOAD_SHAPE,
+  type Baseline,
+  type Workload,
+} from "./perf";
+import { sectionChecks, type ExpectedSectionState } from "./sections";
 import { smokeChecks } from "./smoke";
 import { perfWorkloads } from "./workloads";
 
-export interface ChecksDependencies extends AcceptanceDependencies {
+export interface AcceptanceCommandDependencies extends AcceptanceDependencies {
   /** Builds the checks of `gvfx smoke`. @default checks against the real environment */
   readonly smoke?: (connection: Connection, side: Side, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
   /** Builds the checks of `gvfx sections`. @default checks against the real environment */
-  readonly sections?: (connection: Connection, expected: SectionsExpected) => Promise<AcceptanceCheck[]>;
+  readonly sections?: (connection: Connection, expected: ExpectedSectionState) => Promise<AcceptanceCheck[]>;
   /** Builds the workloads of `gvfx perf`. @default perfWorkloads */
   readonly workloads?: (connection: Connection, side: Side) => Promise<Workload[]>;
   /** Returns the path of the performance baseline. @default .gvfx/<environment>/perf-baseline.json */
   readonly baseline?: (env: Environment) => string;
 }
 
-export function acceptanceCommands(environment: () => Environment, io: ChecksDependencies = {}): Command[] {
+export function acceptanceCommands(environment: () => Environment, io: AcceptanceCommandDependencies = {}): Command[] {
   const {
     smoke = async (connection, side, signal) => smokeChecks(await smokeOptions(connection, side, signal)),
     sections = async (connection, expected) => sectionChecks(await sectionsOptions(connection, expected)),
   } = io;
   const { workloads = perfWorkloads, baseline: baselineFile = (env) => join(".gvfx", env.name, "perf-baseline.json") } =
     io;
-  const perform = performer(environment, io);
+  const perform = createAcceptanceActionFactory(environment, io);
   return [
     new Command("smoke")
       .description("check a side's API and frontend responses, and that new rows arrive")
@@ -52,7 +59,7 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
       .addHelpText("after", HELP)
       .action(
         perform("smoke", async ({ connection, signal }, { side }: { readonly side: Side }) => ({
-          checks: await runAcceptance(await smoke(connection, side, signal), signal),
+          checks: await runAcceptanceChecks(await smoke(connection, side, signal), signal),
         })),
       ),
     new Command("sections")
@@ -61,8 +68,8 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
-        perform("sections", async ({ connection, signal }, { expect }: { readonly expect: SectionsExpected }) => ({
-          checks: await runAcceptance(await sections(connection, expect), signal),
+        perform("sections", async ({ connection, signal }, { expect }: { readonly expect: ExpectedSectionState }) => ({
+          checks: await runAcceptanceChecks(await sections(connection, expect), signal),
         })),
       ),
     new Command("perf")
@@ -77,13 +84,17 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
           const file = baselineFile(env);
           const known = record ? undefined : readBaseline(file);
           const asked = await workloads(connection, side);
-          const measured = await measure(asked, SHAPE, { now: () => performance.now(), signal, say });
+          const measured = await measureWorkloads(asked, DEFAULT_LOAD_SHAPE, {
+            now: () => performance.now(),
+            signal,
+            say,
+          });
           const own: Baseline = {
             version: 1,
             environment: env.name,
             side,
             at: now().toISOString(),
-            shape: SHAPE,
+            shape: DEFAULT_LOAD_SHAPE,
             workloads: measured,
           };
           if (record) {
@@ -91,12 +102,12 @@ export function acceptanceCommands(environment: () => Environment, io: ChecksDep
             writeFileSync(file, `${JSON.stringify(own, null, 2)}\n`);
             say(`baseline: ${file}`);
           }
-          return compared(
+          return compareWithBaseline(
             asked,
             measured,
             record ? own : known,
             env.cutover.perfAtMostRatio,
-            `record one: ${gvfxFor(env.name)} perf --side legacy --record`,
+            `record one: ${gvfxInvocation(env.name)} perf --side legacy --record`,
           );
         }),
       ),

@@ -4,15 +4,15 @@ import { JOBS } from "../../../contracts/services";
 import { kvPaths } from "../../../contracts/kv";
 import { allPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { apiAddresses, apiToken, backfillAccess } from "../../data/backfill/backfill-access";
-import { unleasedWorkers } from "../../systems/legacy/connect";
-import { ifCredentialed, type Connection } from "../../systems/connection";
+import { apiAddresses, readApiToken, backfillAccess } from "../../data/backfill/backfill-access";
+import { findWorkersWithoutLease } from "../../systems/legacy/connect";
+import { openIfCredentialsSet, type Connection } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
 import { resolveSideUrls, type Side } from "../../systems/sides";
 import { assessLease } from "../../worker/assess";
-import { leaseAccess, leaseCommands } from "../../worker/lease-access";
+import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
-import type { SectionsExpected, SectionsOptions } from "./sections";
+import type { ExpectedSectionState, SectionsOptions } from "./sections";
 import type { SmokeOptions } from "./smoke";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
@@ -20,7 +20,7 @@ import { ConsulCluster } from "../../systems/consul/cluster";
  * Time to wait for a new row. The worker flushes its stream every second (BINGX_WS_FLUSH_INTERVAL_MS in the contract),
  * and polls other feeds once a minute.
  */
-const APART = Duration.seconds(15);
+const NEW_ROW_WAIT = Duration.seconds(15);
 
 /**
  * Builds the options of the smoke checks for a side.
@@ -28,12 +28,12 @@ const APART = Duration.seconds(15);
  */
 export async function smokeOptions(connection: Connection, side: Side, signal?: AbortSignal): Promise<SmokeOptions> {
   const { env } = connection;
-  const [convex, token] = await Promise.all([convexOf(connection, side), apiToken(connection, side)]);
+  const [convex, token] = await Promise.all([resolveConvexSide(connection, side), readApiToken(connection, side)]);
   const { data } = backfillAccess(connection, convex, signal);
   const lease = async () =>
     assessLease(
-      await readLease(leaseAccess(connection).sources, () => unleasedWorkers(connection)),
-      leaseCommands(env),
+      await readLease(leaseAccess(connection).sources, () => findWorkersWithoutLease(connection)),
+      leaseCommandHints(env),
     );
   return {
     side,
@@ -45,13 +45,15 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
     data,
     maxSilence: env.coverage.maxSilence,
     interval: env.coverage.intervals[0],
-    apart: APART,
+    apart: NEW_ROW_WAIT,
     workerRuns: async () => {
       const { verdict } = await lease();
       // After the data move, the legacy worker also writes to this Convex.
-      return verdict === "held" || (verdict === "unleased" && (await convexOf(connection, "legacy")) === convex);
+      return (
+        verdict === "held" || (verdict === "unleased" && (await resolveConvexSide(connection, "legacy")) === convex)
+      );
     },
-    ...(ifCredentialed(() => leaseAccess(connection)) && {
+    ...(openIfCredentialsSet(() => leaseAccess(connection)) && {
       twoWorkers: async () => {
         const { verdict, runs } = await lease();
         return verdict === "two" ? runs : undefined;
@@ -59,7 +61,7 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
     }),
     ...(env.egress &&
       side === "nomad" &&
-      ifCredentialed(() => leaseAccess(connection)) && {
+      openIfCredentialsSet(() => leaseAccess(connection)) && {
         publicAddress: async () => {
           const { workers } = await readLease(leaseAccess(connection).sources);
           if ("problem" in workers) throw new Error(workers.problem);
@@ -73,7 +75,7 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
     commands: {
       why: commandHints(env).status,
       log: side === "nomad" ? commandHints(env).log(JOBS.worker) : "on the legacy host",
-      lease: leaseCommands(env).status,
+      lease: leaseCommandHints(env).status,
     },
   };
 }
@@ -82,7 +84,7 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
  * Returns the side whose Convex the given side writes to. Legacy uses the platform's once Consul records a successful
  * data move, and is assumed to use its own if that record cannot be read.
  */
-async function convexOf(connection: Connection, side: Side): Promise<Side> {
+async function resolveConvexSide(connection: Connection, side: Side): Promise<Side> {
   if (side === "nomad") return side;
   const moved = async (): Promise<boolean> => {
     const { addresses, token, transport } = connection.consul();
@@ -96,12 +98,15 @@ async function convexOf(connection: Connection, side: Side): Promise<Side> {
  * Builds the options of the section checks.
  * @throws Error when the lab is not running, or a credential is missing
  */
-export async function sectionsOptions(connection: Connection, expected: SectionsExpected): Promise<SectionsOptions> {
+export async function sectionsOptions(
+  connection: Connection,
+  expected: ExpectedSectionState,
+): Promise<SectionsOptions> {
   return {
     expected,
     frontends: frontendAddresses(connection, "nomad"),
     apis: apiAddresses(connection, "nomad"),
-    token: await apiToken(connection, "nomad"),
+    token: await readApiToken(connection, "nomad"),
     catalog: connection.env.markets,
     ingested: connection.env.markets.bingxOverride,
     interval: connection.env.coverage.intervals[0],

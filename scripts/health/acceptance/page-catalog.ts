@@ -2,7 +2,7 @@
 import type { MarketCatalog, Section } from "../../../contracts/markets";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 
-const REBUILD = "the frontend's image has another catalog: build it with this environment's pairs";
+const REBUILD_FRONTEND_FIX = "the frontend's image has another catalog: build it with this environment's pairs";
 
 /** Matches a function call whose first argument is a comma-separated list of trading pairs. */
 const PAIR_LIST_CALL = /([\w$]+)\(\s*["'`]([A-Za-z0-9,-]*USD[A-Za-z0-9,-]*)["'`]\s*,/g;
@@ -40,14 +40,15 @@ export function checkPageCatalog(
   const offered = scripts.flatMap(findCatalogs).map((catalog) => catalog[section].join(", "));
   const expected = wanted.join(", ");
   if (offered.includes(expected)) return pass(`a page with ${expected}`);
-  if (offered.length > 0) return fail(`/${section} offers ${offered[0]}, and the catalog has ${expected}`, REBUILD);
+  if (offered.length > 0)
+    return fail(`/${section} offers ${offered[0]}, and the catalog has ${expected}`, REBUILD_FRONTEND_FIX);
   if (scripts.some((script) => script.includes(`NEXT_PUBLIC_MARKET_${section.toUpperCase()}_PAIRS`)))
-    return fail(`/${section} was built without a catalog, and offers the app's default pairs`, REBUILD);
+    return fail(`/${section} was built without a catalog, and offers the app's default pairs`, REBUILD_FRONTEND_FIX);
 
   // A server-rendered page has the pair names in its HTML.
   const missing = wanted.filter((pair) => !html.includes(pair));
   if (missing.length === 0) return pass(`a page with ${expected}`);
-  if (scripts.length === 0) return fail(`/${section} does not name ${missing.join(", ")}`, REBUILD);
+  if (scripts.length === 0) return fail(`/${section} does not name ${missing.join(", ")}`, REBUILD_FRONTEND_FIX);
   return inconclusive(
     `no catalog was found in /${section} or its ${scripts.length} scripts`,
     "open the page; if it works, the app reads its pairs in a new way: adapt scripts/health/acceptance/page-catalog.ts",

@@ -6,15 +6,15 @@ import { z } from "zod";
 import { fail, inconclusive, pass } from "../../command/outcome";
 import { pluralize } from "../../command/format";
 import { percentile } from "../../command/collections";
-import type { Performed } from "./perform";
-import type { Checked, Figure } from "./result";
+import type { AcceptanceFindings } from "./action";
+import type { CheckResult, Measurement } from "./result";
 
 export interface Workload {
   /** Unique id that matches the workload to its baseline entry. */
   readonly id: string;
   readonly title: string;
   /** Sends one request. @throws Error on an unexpected response */
-  once(signal: AbortSignal): Promise<void>;
+  sendRequest(signal: AbortSignal): Promise<void>;
 }
 
 export interface LoadShape {
@@ -28,9 +28,9 @@ export interface LoadShape {
  * Default load: the concurrency of the app's own scripts/perf (5 concurrent, 20 in total), with enough requests for a
  * 95th percentile.
  */
-export const SHAPE: LoadShape = { concurrency: 5, iterations: 200 };
+export const DEFAULT_LOAD_SHAPE: LoadShape = { concurrency: 5, iterations: 200 };
 
-const measuredSchema = z.object({
+const workloadResultSchema = z.object({
   id: z.string(),
   p50: z.number().positive(),
   p95: z.number().positive(),
@@ -38,7 +38,7 @@ const measuredSchema = z.object({
   failed: z.number().int(),
 });
 /** One workload's results. `p50` and `p95` are in milliseconds. */
-export type Measured = z.output<typeof measuredSchema>;
+export type WorkloadResult = z.output<typeof workloadResultSchema>;
 
 export const baselineSchema = z.object({
   version: z.literal(1),
@@ -46,12 +46,12 @@ export const baselineSchema = z.object({
   side: z.enum(["legacy", "nomad"]),
   at: z.string(),
   shape: z.object({ concurrency: z.number(), iterations: z.number() }),
-  workloads: z.array(measuredSchema),
+  workloads: z.array(workloadResultSchema),
 });
 export type Baseline = z.output<typeof baselineSchema>;
 
 /** Measures the workloads one at a time, so that they do not affect each other. */
-export async function measure(
+export async function measureWorkloads(
   workloads: readonly Workload[],
   { concurrency, iterations }: LoadShape,
   {
@@ -59,14 +59,14 @@ export async function measure(
     signal,
     say,
   }: { readonly now: () => number; readonly signal: AbortSignal; readonly say: (line: string) => void },
-): Promise<Measured[]> {
-  const measured: Measured[] = [];
-  for (const { id, title, once } of workloads) {
+): Promise<WorkloadResult[]> {
+  const measured: WorkloadResult[] = [];
+  for (const { id, title, sendRequest: once } of workloads) {
     say(`measuring: ${title}`);
     const took: number[] = [];
     let failed = 0;
     let left = iterations;
-    const asker = async (): Promise<void> => {
+    const runClient = async (): Promise<void> => {
       // Each client's first request opens its connection, and is not counted.
       await once(signal).catch(() => undefined);
       while (left-- > 0) {
@@ -79,7 +79,7 @@ export async function measure(
       }
     };
     const began = now();
-    await Promise.all(Array.from({ length: concurrency }, asker));
+    await Promise.all(Array.from({ length: concurrency }, runClient));
     measured.push({
       id,
       p50: percentile(took, 50),
@@ -95,15 +95,15 @@ export async function measure(
  * Compares the measurements with a baseline, and returns the resulting checks and figures.
  * @param atMostRatio highest passing ratio of the 95th percentile to the baseline's
  */
-export function compared(
+export function compareWithBaseline(
   workloads: readonly Workload[],
-  measured: readonly Measured[],
+  measured: readonly WorkloadResult[],
   baseline: Baseline | undefined,
   atMostRatio: number,
   record: string,
-): Performed {
-  const checks: Checked[] = [];
-  const figures: Figure[] = [];
+): AcceptanceFindings {
+  const checks: CheckResult[] = [];
+  const figures: Measurement[] = [];
   for (const { id, p50, p95, perSecond, failed } of measured) {
     const title = workloads.find((workload) => workload.id === id)?.title ?? id;
     const before = baseline?.workloads.find((workload) => workload.id === id);

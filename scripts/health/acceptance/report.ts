@@ -2,15 +2,15 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Verdict } from "../../command/outcome";
-import { documentPage } from "../../deploy/preview/page/document";
+import { renderHtmlDocument } from "../../deploy/preview/page/document";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { STYLE as BASE } from "../../deploy/preview/page/style";
 import { dataTable } from "../../deploy/preview/page/table";
 import { pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
-import type { AcceptanceResult, Figure, Lane } from "./result";
+import type { AcceptanceResult, Measurement, TimelineLane } from "./result";
 
-export function textAcceptance({ name, environment, checks, figures }: AcceptanceResult): string {
+export function formatAcceptanceResult({ name, environment, checks, figures }: AcceptanceResult): string {
   const width = Math.max(0, ...checks.map(({ title }) => title.length), ...figures.map(({ title }) => title.length));
   const alarm = checks.find(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail");
   return [
@@ -22,13 +22,13 @@ export function textAcceptance({ name, environment, checks, figures }: Acceptanc
     ]),
     ...figures.map(
       (figure) =>
-        `  ${formatVerdict(figurePasses(figure) ? undefined : "fail")}  ${figure.title.padEnd(width)}  ${figureText(figure)}`,
+        `  ${formatVerdict(isWithinLimit(figure) ? undefined : "fail")}  ${figure.title.padEnd(width)}  ${figureText(figure)}`,
     ),
-    summary(checks),
+    formatCheckCounts(checks),
   ].join("\n");
 }
 
-function summary(checks: AcceptanceResult["checks"]): string {
+function formatCheckCounts(checks: AcceptanceResult["checks"]): string {
   const count = (verdict: Verdict): number => checks.filter(({ outcome }) => outcome.verdict === verdict).length;
   const [failed, unknown] = [count("fail"), count("inconclusive")];
   return [
@@ -38,14 +38,14 @@ function summary(checks: AcceptanceResult["checks"]): string {
   ].join(", ");
 }
 
-const figurePasses = ({ value, atMost }: Figure): boolean => atMost === undefined || value <= atMost;
-const figureText = ({ value, unit, atMost }: Figure): string =>
-  `${rounded(value)} ${unit}${atMost === undefined ? "" : ` (at most ${rounded(atMost)})`}`;
-const rounded = (value: number): string =>
+const isWithinLimit = ({ value, atMost }: Measurement): boolean => atMost === undefined || value <= atMost;
+const figureText = ({ value, unit, atMost }: Measurement): string =>
+  `${formatNumber(value)} ${unit}${atMost === undefined ? "" : ` (at most ${formatNumber(atMost)})`}`;
+const formatNumber = (value: number): string =>
   Number.isInteger(value) ? String(value) : value.toFixed(Math.abs(value) < 10 ? 2 : 1);
 
 /** Writes result.json and report.html into a new timestamped folder, and returns the path of report.html. */
-export function writeAcceptance(
+export function writeAcceptanceReport(
   result: AcceptanceResult,
   parent = join(".gvfx", result.environment, "acceptance", result.name),
 ): string {
@@ -57,12 +57,12 @@ export function writeAcceptance(
   return page;
 }
 
-const VERDICTS: Readonly<Record<Verdict, string>> = {
+const VERDICT_HEADINGS: Readonly<Record<Verdict, string>> = {
   pass: "Everything passed",
   fail: "Not everything passed",
   inconclusive: "Some checks were inconclusive",
 };
-const COLOURS: Readonly<Record<Lane["stretches"][number]["kind"], string>> = {
+const COLOURS: Readonly<Record<TimelineLane["stretches"][number]["kind"], string>> = {
   good: "#2a7a4b",
   bad: "#b3261e",
   fault: "#8a6d00",
@@ -70,12 +70,12 @@ const COLOURS: Readonly<Record<Lane["stretches"][number]["kind"], string>> = {
 
 export function acceptancePage(result: AcceptanceResult): string {
   const { name, environment, createdAt, verdict, checks, figures, lanes } = result;
-  return documentPage({
-    title: `${VERDICTS[verdict]}: gvfx ${name}`,
+  return renderHtmlDocument({
+    title: `${VERDICT_HEADINGS[verdict]}: gvfx ${name}`,
     style: html`${BASE}`,
     header: html`<header>
 <p class="eyebrow">gvfx ${name}</p>
-<h1>${VERDICTS[verdict]}</h1>
+<h1>${VERDICT_HEADINGS[verdict]}</h1>
 <p class="quiet">Environment ${environment}, ${createdAt}</p>
 </header>`,
     sections: [
@@ -103,14 +103,14 @@ export function acceptancePage(result: AcceptanceResult): string {
                 ["figure", "value", "at most"],
                 figures.map(({ title, value, unit, atMost }) => [
                   title,
-                  `${rounded(value)} ${unit}`,
-                  atMost === undefined ? "" : `${rounded(atMost)} ${unit}`,
+                  `${formatNumber(value)} ${unit}`,
+                  atMost === undefined ? "" : `${formatNumber(atMost)} ${unit}`,
                 ]),
               ),
             },
           ]
         : []),
-      ...(lanes.length > 0 ? [{ id: "timeline", title: "Timeline", body: timeline(lanes) }] : []),
+      ...(lanes.length > 0 ? [{ id: "timeline", title: "Timeline", body: timelineHtml(lanes) }] : []),
     ],
   });
 }
@@ -123,7 +123,7 @@ const ROW_HEIGHT = 26;
  * Renders the timeline as one bar per interval. Each bar's text is in its tooltip, and in a table for readers who
  * cannot distinguish the colours.
  */
-function timeline(lanes: readonly Lane[]): Html {
+function timelineHtml(lanes: readonly TimelineLane[]): Html {
   const end = Math.max(1, ...lanes.flatMap(({ stretches }) => stretches.map(({ to }) => to)));
   const x = (at: number): string => (LABEL_WIDTH + (at / end) * CHART_WIDTH).toFixed(1);
   const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;

@@ -11,10 +11,10 @@ export interface AcceptanceCheck {
   run(signal: AbortSignal): Promise<Outcome>;
 }
 
-export type Checked = Pick<AcceptanceCheck, "id" | "title"> & { readonly outcome: Outcome };
+export type CheckResult = Pick<AcceptanceCheck, "id" | "title"> & { readonly outcome: Outcome };
 
 /** A measured value with its unit and optional limit. */
-export interface Figure {
+export interface Measurement {
   readonly title: string;
   readonly value: number;
   /** Unit printed after the value, such as "ms", "requests" or "ratio". */
@@ -24,7 +24,7 @@ export interface Figure {
 }
 
 /** One row of a timeline. Times are in milliseconds since the command began. */
-export interface Lane {
+export interface TimelineLane {
   readonly label: string;
   readonly stretches: readonly {
     readonly from: number;
@@ -43,23 +43,28 @@ export interface AcceptanceResult {
   /** When the command began, in ISO 8601. */
   readonly createdAt: string;
   readonly verdict: Verdict;
-  readonly checks: readonly Checked[];
-  readonly figures: readonly Figure[];
-  readonly lanes: readonly Lane[];
+  readonly checks: readonly CheckResult[];
+  readonly figures: readonly Measurement[];
+  readonly lanes: readonly TimelineLane[];
 }
 
-export function verdictOf(checks: readonly Pick<Checked, "outcome">[]): Verdict {
+export function overallVerdict(checks: readonly Pick<CheckResult, "outcome">[]): Verdict {
   return worstVerdict(checks.map(({ outcome }) => outcome.verdict));
 }
 
 /** Runs all checks concurrently, and returns their results in order. A check that throws is inconclusive. */
-export async function runAcceptance(checks: readonly AcceptanceCheck[], signal: AbortSignal): Promise<Checked[]> {
+export async function runAcceptanceChecks(
+  checks: readonly AcceptanceCheck[],
+  signal: AbortSignal,
+): Promise<CheckResult[]> {
   // Every request adds an abort listener. There are many, but each is removed when its request ends.
   setMaxListeners(0, signal);
-  return Promise.all(checks.map(async ({ id, title, run }) => ({ id, title, outcome: await outcomeOf(run, signal) })));
+  return Promise.all(
+    checks.map(async ({ id, title, run }) => ({ id, title, outcome: await runCheckSafely(run, signal) })),
+  );
 }
 
-async function outcomeOf(run: AcceptanceCheck["run"], signal: AbortSignal): Promise<Outcome> {
+async function runCheckSafely(run: AcceptanceCheck["run"], signal: AbortSignal): Promise<Outcome> {
   try {
     return await run(signal);
   } catch (error) {
@@ -71,28 +76,28 @@ async function outcomeOf(run: AcceptanceCheck["run"], signal: AbortSignal): Prom
 }
 
 /** Maximum number of items to list in a message. The rest are shown as a count. */
-const MOST_LISTED = 6;
+const MAX_LISTED_ITEMS = 6;
 
 /**
  * Combines checks into one outcome for a gate: the worst verdict, the checks that have it, and their fixes.
  * @param again the command that shows every check
  */
-export function foldChecks(checks: readonly Checked[], again: string): Outcome {
+export function combineCheckResults(checks: readonly CheckResult[], again: string): Outcome {
   if (checks.length === 0) return inconclusive("nothing was checked", `see why: ${again}`);
-  const verdict = verdictOf(checks);
+  const verdict = overallVerdict(checks);
   if (verdict === "pass") return pass(`${checks.length} checks passed`);
   const bad = checks.filter(({ outcome }) => outcome.verdict === verdict);
-  const detail = listed(bad.map(({ title, outcome }) => `${title}: ${outcome.detail}`));
+  const detail = formatTruncatedList(bad.map(({ title, outcome }) => `${title}: ${outcome.detail}`));
   const mends = [...new Set(bad.flatMap(({ outcome }) => (outcome.verdict === "pass" ? [] : [outcome.mend])))];
   return {
     verdict,
     detail: `${bad.length} of ${checks.length} checks ${verdict === "fail" ? "failed" : "were inconclusive"}: ${detail}`,
-    mend: `${listed(mends)}; all of them: ${again}`,
+    mend: `${formatTruncatedList(mends)}; all of them: ${again}`,
   };
 }
 
 /** Joins the first few sentences, and appends the number of omitted ones. */
-export function listed(sentences: readonly string[]): string {
-  const more = sentences.length - MOST_LISTED;
-  return `${sentences.slice(0, MOST_LISTED).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;
+export function formatTruncatedList(sentences: readonly string[]): string {
+  const more = sentences.length - MAX_LISTED_ITEMS;
+  return `${sentences.slice(0, MAX_LISTED_ITEMS).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;
 }

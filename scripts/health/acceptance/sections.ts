@@ -2,18 +2,18 @@
 import { z } from "zod";
 import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { json, type HttpResponse } from "../../systems/http";
+import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 import { checkPageCatalog, findScripts } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
-import { FRONTEND_PROXY, requestApp } from "../../systems/app/request";
+import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
 
-export type SectionsExpected = "open" | "closed";
+export type ExpectedSectionState = "open" | "closed";
 
-const ANSWER_TIMEOUT = Duration.seconds(15);
+const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 export interface SectionsOptions {
-  readonly expected: SectionsExpected;
+  readonly expected: ExpectedSectionState;
   /** Base URLs of the frontend, one per gateway. Each is checked. */
   readonly frontends: readonly string[];
   /** Base URLs of the API, one per gateway. */
@@ -27,7 +27,7 @@ export interface SectionsOptions {
 }
 
 /** Matches the gateway's response for a closed section (constructs/gateway/haproxy.ts). */
-const CLOSED = /not open yet/;
+const SECTION_CLOSED_PATTERN = /not open yet/;
 
 const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), section: z.enum(SECTIONS) })) });
 
@@ -39,15 +39,18 @@ export function sectionChecks(options: SectionsOptions): AcceptanceCheck[] {
     {
       id: `${section}-route`,
       title: `/${section} is ${expected}`,
-      run: (signal) => every(frontends, signal, async (url) => route(`${url}/${section}`, section, options, signal)),
+      run: (signal) =>
+        checkEveryUrl(frontends, signal, async (url) =>
+          checkSectionRoute(`${url}/${section}`, section, options, signal),
+        ),
     },
     {
       id: `${section}-pairs`,
       title: `the API lists the pairs of ${section}`,
       run: (signal) =>
-        every(apis, signal, async (url) =>
-          pairs(
-            await ask(`${url}/bingx/market-data/pairs?section=${section}`, token, signal),
+        checkEveryUrl(apis, signal, async (url) =>
+          checkPairList(
+            await requestNomadSide(`${url}/bingx/market-data/pairs?section=${section}`, token, signal),
             section,
             catalog[section],
           ),
@@ -72,9 +75,13 @@ function candlesCheck(
     signal: AbortSignal,
   ): Promise<{ pair: string; fault?: string; empty?: boolean }> => {
     const query = new URLSearchParams({ pair, interval, limit: "1" });
-    const answer = await ask(`${url}${FRONTEND_PROXY}/bingx/market-data/candles?${query}`, undefined, signal);
+    const answer = await requestNomadSide(
+      `${url}${FRONTEND_PROXY_PREFIX}/bingx/market-data/candles?${query}`,
+      undefined,
+      signal,
+    );
     if (answer.status !== 200) return { pair, fault: `answered ${answer.status}` };
-    const candles = candlesSchema.safeParse(json(answer, `the candles of ${pair}`));
+    const candles = candlesSchema.safeParse(parseJsonBody(answer, `the candles of ${pair}`));
     if (!candles.success) return { pair, fault: "answered in an unknown format" };
     if (candles.data.data.length > 0) return { pair };
     return mayBeEmpty(pair) || (ingested && !hasPair(ingested, pair))
@@ -85,7 +92,7 @@ function candlesCheck(
     id: `${section}-candles`,
     title: `candles load for every pair of ${section}`,
     run: (signal) =>
-      every(frontends, signal, async (url) => {
+      checkEveryUrl(frontends, signal, async (url) => {
         const loaded = await Promise.all(catalog[section].map((pair) => load(url, pair, signal)));
         const faults = loaded.flatMap(({ pair, fault }) => (fault ? [`${pair} ${fault}`] : []));
         if (faults.length > 0)
@@ -102,10 +109,10 @@ function candlesCheck(
 }
 
 /** Sends a request to the Nomad side, even while traffic goes to legacy, which has its own pages. */
-const ask = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
-  requestApp(url, { side: "nomad", token, signal, responseTimeout: ANSWER_TIMEOUT });
+const requestNomadSide = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
+  requestApp(url, { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT });
 
-async function every(
+async function checkEveryUrl(
   urls: readonly string[],
   signal: AbortSignal,
   judge: (url: string) => Promise<Outcome>,
@@ -131,16 +138,16 @@ async function every(
       };
 }
 
-async function route(
+async function checkSectionRoute(
   url: string,
   section: Section,
   { expected, catalog }: SectionsOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
-  const { status, headers, text } = await ask(url, undefined, signal);
+  const { status, headers, text } = await requestNomadSide(url, undefined, signal);
   if (expected === "closed") {
     // An app without this page also returns 404, so check that the gateway sent it.
-    if (status === 404 && !CLOSED.test(text))
+    if (status === 404 && !SECTION_CLOSED_PATTERN.test(text))
       return fail(
         `/${section} answered 404 from the app, not the gateway: the app has no such page`,
         "see the frontend's image",
@@ -152,7 +159,7 @@ async function route(
           "see the key sections in Consul, and whether the gateway has read it",
         );
   }
-  if (status === 404 && CLOSED.test(text))
+  if (status === 404 && SECTION_CLOSED_PATTERN.test(text))
     return fail(
       `/${section} is closed at the gateway`,
       "the gateway has not read the switch: see the job gvfx-gateway",
@@ -160,7 +167,7 @@ async function route(
   if (status !== 200 || !/text\/html/.test(headers["content-type"] ?? ""))
     return fail(`/${section} answered ${status}, without a page`, "see the log of the frontend");
   const sources = findScripts(text, url);
-  const scripts = await Promise.all(sources.map((source) => ask(source, undefined, signal)));
+  const scripts = await Promise.all(sources.map((source) => requestNomadSide(source, undefined, signal)));
   const broken = scripts.findIndex((script) => script.status !== 200);
   if (broken >= 0)
     return fail(
@@ -175,9 +182,9 @@ async function route(
   );
 }
 
-function pairs(answer: HttpResponse, section: Section, wanted: readonly string[]): Outcome {
+function checkPairList(answer: HttpResponse, section: Section, wanted: readonly string[]): Outcome {
   if (answer.status !== 200) return fail(`the list of ${section} answered ${answer.status}`, "see the log of the API");
-  const read = pairsSchema.safeParse(json(answer, "the list of pairs"));
+  const read = pairsSchema.safeParse(parseJsonBody(answer, "the list of pairs"));
   if (!read.success)
     return fail(`the list of ${section} has an unexpected format`, "compare the app's version with contracts/");
   const found = read.data.data.filter((row) => row.section === section).map(({ pair }) => pair);

@@ -7,16 +7,16 @@ import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { formatElapsed } from "../../command/format";
-import { json, type HttpResponse } from "../../systems/http";
+import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import type { MarketData } from "../../data/backfill/market-data";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 import type { WorkerState } from "../../worker/sources";
 import type { Side } from "../../systems/sides";
-import { listed, type AcceptanceCheck } from "./result";
-import { FRONTEND_PROXY, requestApp } from "../../systems/app/request";
+import { formatTruncatedList, type AcceptanceCheck } from "./result";
+import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
 
 /** Response timeout. Reads go to Convex, which may be busy; the gateway allows ordinary calls the same time. */
-const ANSWER_TIMEOUT = Duration.seconds(15);
+const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 export interface SmokeOptions {
   readonly side: Side;
@@ -52,20 +52,20 @@ export interface SmokeOptions {
   readonly commands: { readonly why: string; readonly lease: string; readonly log: string };
 }
 
-const summary = z.object({
+const gapSummarySchema = z.object({
   open: z.number().int(),
   healing: z.number().int(),
   last_detected_at: z.string().nullable(),
   last_seen_at: z.string().nullable(),
   oldest_open_at: z.string().nullable(),
 });
-const SHAPES = {
+const RESPONSE_SCHEMAS = {
   health: z.object({ status: z.literal("ok") }),
   gaps: z.object({
     generated_at: z.iso.datetime({ offset: true }),
-    totals: summary,
-    by_pair: z.array(summary.extend({ pair: z.string() })),
-    by_source: z.array(summary.extend({ source_type: z.string() })),
+    totals: gapSummarySchema,
+    by_pair: z.array(gapSummarySchema.extend({ pair: z.string() })),
+    by_source: z.array(gapSummarySchema.extend({ source_type: z.string() })),
     open_events: z.array(z.object({ id: z.string(), pair: z.string(), status: z.string() })),
   }),
   alerts: z.array(
@@ -83,48 +83,56 @@ const SHAPES = {
 } as const;
 
 /** API paths that require the bearer token, according to the app's contract. */
-const PROTECTED = ["/ops/alerts", "/ops/gaps/health", "/bingx/market-data/pairs"] as const;
+const PROTECTED_PATHS = ["/ops/alerts", "/ops/gaps/health", "/bingx/market-data/pairs"] as const;
 /** Feeds that receive new rows continuously. Excludes funding, which arrives every eight hours. */
 export const LIVE_FEEDS = (Object.keys(FEEDS) as Feed[]).filter((feed) => feed !== "funding");
 
 export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
   const { apis, frontends, rlServices, token, side } = options;
-  const ask = (url: string, given: string | undefined, signal: AbortSignal) => askSide(side, url, given, signal);
+  const ask = (url: string, given: string | undefined, signal: AbortSignal) => requestSide(side, url, given, signal);
   const each =
     (urls: readonly string[], judge: (url: string, signal: AbortSignal) => Promise<Outcome>) =>
     async (signal: AbortSignal): Promise<Outcome> =>
-      together(
+      combineUrlOutcomes(
         await Promise.all(
-          urls.map(async (url) => [url, await reached(() => judge(url, signal), url, options, signal)] as const),
+          urls.map(
+            async (url) => [url, await failIfUnreachable(() => judge(url, signal), url, options, signal)] as const,
+          ),
         ),
       );
   const read = (path: string, shape: z.ZodType, found: (body: unknown) => string) =>
-    each(apis, async (url, signal) => shaped(await ask(`${url}${path}`, token, signal), path, shape, found));
+    each(apis, async (url, signal) =>
+      checkResponseSchema(await ask(`${url}${path}`, token, signal), path, shape, found),
+    );
   return [
-    ...(options.twoWorkers ? [oneWorker(options.twoWorkers, options)] : []),
-    ...(options.publicAddress ? [knownAddress(options.publicAddress, options)] : []),
-    { id: "api-health", title: "GET /health", run: read("/health", SHAPES.health, () => "ok") },
+    ...(options.twoWorkers ? [singleWorkerCheck(options.twoWorkers, options)] : []),
+    ...(options.publicAddress ? [publicAddressCheck(options.publicAddress, options)] : []),
+    { id: "api-health", title: "GET /health", run: read("/health", RESPONSE_SCHEMAS.health, () => "ok") },
     {
       id: "api-gaps",
       title: "GET /ops/gaps/health",
       run: read(
         "/ops/gaps/health",
-        SHAPES.gaps,
+        RESPONSE_SCHEMAS.gaps,
         (body) =>
-          `${(body as z.output<typeof SHAPES.gaps>).totals.open} gaps are open; an empty database has none either`,
+          `${(body as z.output<typeof RESPONSE_SCHEMAS.gaps>).totals.open} gaps are open; an empty database has none either`,
       ),
     },
     {
       id: "api-alerts",
       title: "GET /ops/alerts",
-      run: read("/ops/alerts", SHAPES.alerts, counted("alert")),
+      run: read("/ops/alerts", RESPONSE_SCHEMAS.alerts, rowCountFormatter("alert")),
     },
     // Unlike the reads above, these fail when the app's store fails: without the store no agent trades.
-    { id: "api-agents", title: "GET /agents", run: read("/agents", SHAPES.agents, counted("agent")) },
+    {
+      id: "api-agents",
+      title: "GET /agents",
+      run: read("/agents", RESPONSE_SCHEMAS.agents, rowCountFormatter("agent")),
+    },
     {
       id: "api-risk-limits",
       title: "GET /risk-limits",
-      run: read("/risk-limits", SHAPES.riskLimits, counted("set of limits", "sets of limits")),
+      run: read("/risk-limits", RESPONSE_SCHEMAS.riskLimits, rowCountFormatter("set of limits", "sets of limits")),
     },
     ...(token === undefined
       ? []
@@ -133,9 +141,9 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
             id: "api-token",
             title: "the API refuses a request without a token",
             run: each(apis, async (url, signal) =>
-              refused(
+              checkAllUnauthorized(
                 await Promise.all(
-                  PROTECTED.map(
+                  PROTECTED_PATHS.map(
                     async (path) => [path, (await ask(`${url}${path}`, undefined, signal)).status] as const,
                   ),
                 ),
@@ -147,36 +155,45 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       id: "rl-health",
       title: "the RL service is healthy",
       run: each(rlServices, async (url, signal) =>
-        shaped(await ask(`${url}/health`, undefined, signal), "the RL service's /health", SHAPES.health, () => "ok"),
+        checkResponseSchema(
+          await ask(`${url}/health`, undefined, signal),
+          "the RL service's /health",
+          RESPONSE_SCHEMAS.health,
+          () => "ok",
+        ),
       ),
     },
     {
       id: "frontend",
       title: `${side}'s frontend shows a page`,
-      run: each(frontends, async (url, signal) => paged(await ask(`${url}/`, undefined, signal))),
+      run: each(frontends, async (url, signal) => checkHtmlPage(await ask(`${url}/`, undefined, signal))),
     },
     {
       id: "frontend-api",
       title: "the frontend reaches the API",
       run: each(frontends, async (url, signal) =>
-        shaped(
-          await ask(`${url}${FRONTEND_PROXY}/ops/alerts`, undefined, signal),
-          `${FRONTEND_PROXY}/ops/alerts`,
-          SHAPES.alerts,
-          counted("alert"),
+        checkResponseSchema(
+          await ask(`${url}${FRONTEND_PROXY_PREFIX}/ops/alerts`, undefined, signal),
+          `${FRONTEND_PROXY_PREFIX}/ops/alerts`,
+          RESPONSE_SCHEMAS.alerts,
+          rowCountFormatter("alert"),
         ),
       ),
     },
-    { id: "fresh", title: "every pair has recent rows in every live feed", run: (signal) => fresh(options, signal) },
+    {
+      id: "fresh",
+      title: "every pair has recent rows in every live feed",
+      run: (signal) => checkFeedsAreFresh(options, signal),
+    },
     {
       id: "alive",
       title: `new rows arrive within ${options.apart.toString()}`,
-      run: (signal) => alive(options, signal),
+      run: (signal) => checkNewRowsArrive(options, signal),
     },
   ];
 }
 
-function oneWorker(ask: () => Promise<string | undefined>, { commands }: SmokeOptions): AcceptanceCheck {
+function singleWorkerCheck(ask: () => Promise<string | undefined>, { commands }: SmokeOptions): AcceptanceCheck {
   return {
     id: "one-worker",
     title: "no two workers run",
@@ -191,7 +208,10 @@ function oneWorker(ask: () => Promise<string | undefined>, { commands }: SmokeOp
   };
 }
 
-function knownAddress(ask: NonNullable<SmokeOptions["publicAddress"]>, { commands }: SmokeOptions): AcceptanceCheck {
+function publicAddressCheck(
+  ask: NonNullable<SmokeOptions["publicAddress"]>,
+  { commands }: SmokeOptions,
+): AcceptanceCheck {
   const see = `check the worker's state: ${commands.lease}`;
   return {
     id: "public-address",
@@ -208,7 +228,7 @@ function knownAddress(ask: NonNullable<SmokeOptions["publicAddress"]>, { command
   };
 }
 
-const counted =
+const rowCountFormatter =
   (one: string, many = `${one}s`) =>
   (rows: unknown): string => {
     const { length } = rows as unknown[];
@@ -219,8 +239,13 @@ const counted =
  * Sends a read to one side, and verifies that it responded. The gateway routes by a request header instead of its
  * traffic switch, and names the responding side in a header. Legacy is requested directly.
  */
-async function askSide(side: Side, url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> {
-  const answer = await requestApp(url, { side, token, signal, responseTimeout: ANSWER_TIMEOUT });
+async function requestSide(
+  side: Side,
+  url: string,
+  token: string | undefined,
+  signal: AbortSignal,
+): Promise<HttpResponse> {
+  const answer = await requestApp(url, { side, token, signal, responseTimeout: RESPONSE_TIMEOUT });
   const answeredBy = answer.headers[SIDE_HEADER];
   if (side === "nomad" && answeredBy !== side)
     throw new Error(`answered ${answer.status} by ${answeredBy ?? "the gateway itself"}, and not by ${side}`);
@@ -228,7 +253,7 @@ async function askSide(side: Side, url: string, token: string | undefined, signa
 }
 
 /** Runs a check of one URL, and reports a thrown error as a failure unless the check was interrupted. */
-async function reached(
+async function failIfUnreachable(
   judge: () => Promise<Outcome>,
   url: string,
   { commands }: SmokeOptions,
@@ -242,7 +267,7 @@ async function reached(
   }
 }
 
-function together(outcomes: readonly (readonly [string, Outcome])[]): Outcome {
+function combineUrlOutcomes(outcomes: readonly (readonly [string, Outcome])[]): Outcome {
   const bad = outcomes.filter(([, { verdict }]) => verdict !== "pass");
   if (outcomes.length === 0) return inconclusive("the environment names no address", "add one");
   if (bad.length === 0)
@@ -254,7 +279,12 @@ function together(outcomes: readonly (readonly [string, Outcome])[]): Outcome {
   };
 }
 
-function shaped(answer: HttpResponse, path: string, shape: z.ZodType, found: (body: unknown) => string): Outcome {
+function checkResponseSchema(
+  answer: HttpResponse,
+  path: string,
+  shape: z.ZodType,
+  found: (body: unknown) => string,
+): Outcome {
   if (answer.status !== 200)
     return fail(
       `${path} answered ${answer.status}`,
@@ -262,7 +292,7 @@ function shaped(answer: HttpResponse, path: string, shape: z.ZodType, found: (bo
     );
   let body: unknown;
   try {
-    body = json(answer, path);
+    body = parseJsonBody(answer, path);
   } catch (error) {
     return fail((error as Error).message, "check what is listening there: it is not the app");
   }
@@ -275,7 +305,7 @@ function shaped(answer: HttpResponse, path: string, shape: z.ZodType, found: (bo
   );
 }
 
-function refused(answers: readonly (readonly [string, number])[]): Outcome {
+function checkAllUnauthorized(answers: readonly (readonly [string, number])[]): Outcome {
   const open = answers.filter(([, status]) => status !== 401);
   return open.length === 0
     ? pass("401")
@@ -285,7 +315,7 @@ function refused(answers: readonly (readonly [string, number])[]): Outcome {
       );
 }
 
-function paged({ status, headers, text }: HttpResponse): Outcome {
+function checkHtmlPage({ status, headers, text }: HttpResponse): Outcome {
   if (status !== 200) return fail(`the page answered ${status}`, "see the log of the frontend");
   return /text\/html/.test(headers["content-type"] ?? "") && /<html/i.test(text)
     ? pass("a page")
@@ -295,7 +325,7 @@ function paged({ status, headers, text }: HttpResponse): Outcome {
 /**
  * Returns the time of the newest row in a pair's feed, or undefined if there is none within the feed's `maxSilence`.
  */
-export async function newest(
+export async function newestRowTime(
   { data, maxSilence, interval }: Pick<SmokeOptions, "data" | "maxSilence" | "interval">,
   pair: string,
   feed: Feed,
@@ -307,36 +337,36 @@ export async function newest(
   return (await data.times(feed, pair, from)).at(-1);
 }
 
-const workerLog = ({ commands }: SmokeOptions): string =>
+const workerLogHint = ({ commands }: SmokeOptions): string =>
   `the worker's log: ${commands.log}; other problems: ${commands.why}`;
 
-async function fresh(options: SmokeOptions, signal: AbortSignal): Promise<Outcome> {
+async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): Promise<Outcome> {
   const now = await options.data.now();
   const stale: string[] = [];
   const pairs = options.pairs.filter((pair) => !mayBeEmpty(pair));
   for (const pair of pairs) {
     for (const feed of LIVE_FEEDS) {
       signal.throwIfAborted();
-      if ((await newest(options, pair, feed, now)) === undefined)
+      if ((await newestRowTime(options, pair, feed, now)) === undefined)
         stale.push(`${pair} ${feed} (older than ${options.maxSilence[feed].toString()}, or none)`);
     }
   }
   const all = pairs.length * LIVE_FEEDS.length;
   if (stale.length === 0) return pass(`${all} of ${all} pairs and feeds`);
   return fail(
-    `${stale.length} of ${all} pairs and feeds are stale: ${listed(stale)}`,
-    (await options.workerRuns()) ? workerLog(options) : `see why no worker runs: ${options.commands.lease}`,
+    `${stale.length} of ${all} pairs and feeds are stale: ${formatTruncatedList(stale)}`,
+    (await options.workerRuns()) ? workerLogHint(options) : `see why no worker runs: ${options.commands.lease}`,
   );
 }
 
-async function alive(options: SmokeOptions, signal: AbortSignal): Promise<Outcome> {
+async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): Promise<Outcome> {
   const pair = options.pairs.find((one) => !mayBeEmpty(one)) ?? options.pairs[0];
   const look = async (): Promise<number> =>
     Math.max(
       0,
       ...(await Promise.all(
         (["orderbook", "ticker"] as const).map(
-          async (feed) => (await newest(options, pair, feed, await options.data.now())) ?? 0,
+          async (feed) => (await newestRowTime(options, pair, feed, await options.data.now())) ?? 0,
         ),
       )),
     );
@@ -347,7 +377,7 @@ async function alive(options: SmokeOptions, signal: AbortSignal): Promise<Outcom
   return (await options.workerRuns())
     ? fail(
         `${pair}: no new row of order book or ticker within ${options.apart.toString()}, although a worker runs`,
-        workerLog(options),
+        workerLogHint(options),
       )
     : inconclusive(
         `${pair}: no new row within ${options.apart.toString()}, and no worker runs that would write one`,

@@ -1,13 +1,13 @@
 /** The requests that `gvfx perf` repeats. All are reads, so they are safe on a live trading system. */
 import { Duration } from "../../../contracts/units";
 import type { Connection } from "../../systems/connection";
-import { apiAddresses, apiToken } from "../../data/backfill/backfill-access";
+import { apiAddresses, readApiToken } from "../../data/backfill/backfill-access";
 import type { Side } from "../../systems/sides";
 import { frontendAddresses } from "./options";
 import type { Workload } from "./perf";
 import { requestApp } from "../../systems/app/request";
 
-const ANSWER_TIMEOUT = Duration.seconds(15);
+const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 /**
  * Returns the workloads for a side. Like the app's own scripts, they use a single address: the side's first.
@@ -15,14 +15,14 @@ const ANSWER_TIMEOUT = Duration.seconds(15);
  */
 export async function perfWorkloads(connection: Connection, side: Side): Promise<Workload[]> {
   const { env } = connection;
-  const token = await apiToken(connection, side);
+  const token = await readApiToken(connection, side);
   const [[api], [frontend]] = [apiAddresses(connection, side), frontendAddresses(connection, side)];
   const pair = env.markets.crypto[0];
   const get = (id: string, title: string, url: string, bearer?: string): Workload => ({
     id,
     title,
-    async once(signal) {
-      const { status } = await requestApp(url, { side, token: bearer, signal, responseTimeout: ANSWER_TIMEOUT });
+    async sendRequest(signal) {
+      const { status } = await requestApp(url, { side, token: bearer, signal, responseTimeout: RESPONSE_TIMEOUT });
       if (status !== 200) throw new Error(`${url} answered ${status}`);
     },
   });

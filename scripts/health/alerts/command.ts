@@ -7,7 +7,7 @@ import type { Environment } from "../../../environments/schema";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { EXIT } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
@@ -32,7 +32,7 @@ const resultSchema = z.object({
  * JavaScript that requests a test alert. It runs in the guardian's container, because the route accepts only loopback
  * requests.
  */
-const REQUEST = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_PORT}/alerts/test", { method: "POST" })).text())`;
+const TEST_ALERT_SCRIPT = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_PORT}/alerts/test", { method: "POST" })).text())`;
 
 export function alertsCommand(environment: () => Environment, io: AlertsDependencies = {}): Command {
   const { nomad = (connection) => new NomadClient(connection.nomad("reader")), script = runScript } = io;
@@ -50,13 +50,13 @@ Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test co
     )
     .action(
       run(async ({ env, connection, printResult }) => {
-        const gvfx = gvfxFor(env.name);
+        const gvfx = gvfxInvocation(env.name);
         const [task] = runningTasks(await nomad(connection).allocations(), env.nodes, JOBS.guardian);
         if (!task)
           throw new UserError(
             `${JOBS.guardian} is not running, so no outage is reported.\nFix: ${gvfx} deploy cutover`,
           );
-        const command = ["docker", "exec", task.container, "bun", "-e", REQUEST].map(quoted).join(" ");
+        const command = ["docker", "exec", task.container, "bun", "-e", TEST_ALERT_SCRIPT].map(quoted).join(" ");
         const output = await script(connection.machine(task.node.name), `${command}\n`);
         const result = resultSchema.safeParse(parseJson(output.join(""))).data;
         if (!result)

@@ -30,7 +30,7 @@ export interface CheckScope {
 }
 
 /** An item that doctor cannot check from this machine. The report lists it as not checked. */
-export interface NotChecked {
+export interface SkippedCheck {
   readonly title: string;
   readonly why: string;
   /** Instructions for checking the item manually. */
@@ -38,4 +38,4 @@ export interface NotChecked {
 }
 
 /** The suggested fix when a check needs root access on a node. */
-export const GRANT_SUDO = "Give the SSH user passwordless sudo (see the login check)";
+export const GRANT_SUDO_FIX = "Give the SSH user passwordless sudo (see the login check)";

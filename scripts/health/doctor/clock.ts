@@ -15,13 +15,14 @@ export function clockOutcome(
   mend: string,
 ): Outcome {
   if (!offset) return inconclusive("the clock could not be read", mend);
-  const away = Math.abs(offset.milliseconds);
+  const distance = Math.abs(offset.milliseconds);
   const seen =
-    away <= offset.uncertainty
-      ? `matches this machine within ${milliseconds(offset.uncertainty)}`
-      : `${milliseconds(away)} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (±${milliseconds(offset.uncertainty)})`;
-  if (away - offset.uncertainty > limit.milliseconds) return fail(`${seen}, more than ${limit}: ${consequence}`, mend);
-  if (away + offset.uncertainty > limit.milliseconds)
+    distance <= offset.uncertainty
+      ? `matches this machine within ${formatMilliseconds(offset.uncertainty)}`
+      : `${formatMilliseconds(distance)} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (±${formatMilliseconds(offset.uncertainty)})`;
+  if (distance - offset.uncertainty > limit.milliseconds)
+    return fail(`${seen}, more than ${limit}: ${consequence}`, mend);
+  if (distance + offset.uncertainty > limit.milliseconds)
     return inconclusive(
       `${seen}: too coarse to tell whether it is within ${limit}`,
       `Run gvfx doctor again over a faster connection; ${mend}`,
@@ -29,7 +30,7 @@ export function clockOutcome(
   return pass(seen);
 }
 
-function milliseconds(value: number): string {
+function formatMilliseconds(value: number): string {
   return value >= 10_000
     ? `${(value / 1_000).toFixed(1)} s`
     : value >= 10

@@ -3,19 +3,19 @@
  */
 import { Command } from "commander";
 import { Duration } from "../../../contracts/units";
-import { documentationValues, leadsNowhere } from "../../../environments/documentation";
-import { fileOf, loadEnvironment } from "../../../environments/load";
+import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
+import { environmentFilePath, loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
-import { verdictOf } from "../acceptance/result";
+import { overallVerdict } from "../acceptance/result";
 import type { Check, CheckScope } from "./check";
 import { fail } from "../../command/outcome";
 import { adoptionChecks } from "./checks/adoption";
 import { planBucketCheck } from "./checks/backup-bucket";
 import { consulChecks } from "./checks/consul";
-import { hereChecks } from "./checks/here";
+import { localMachineChecks } from "./checks/local-machine";
 import { imageChecks } from "./checks/images";
 import { memoryCheck } from "./checks/memory";
 import { nodeChecks } from "./checks/nodes";
@@ -25,22 +25,22 @@ import { vaultChecks } from "./checks/vault";
 import { vultrChecks } from "./checks/vultr";
 import { API_ADDRESSES, createContext, type ApiAddresses } from "./context";
 import { listSecretValues, withoutCredentials } from "../../systems/credentials";
-import { notChecked } from "./not-checked";
+import { listSkippedChecks } from "./not-checked";
 import { NO_PROGRESS, terminalProgress } from "./progress";
-import { EXIT_CODES, jsonReport, redacted, textReport } from "./report";
-import { bounded, runChecks } from "./runner";
+import { EXIT_CODES, jsonReport, redactSecrets, textReport } from "./report";
+import { createTimeoutSignal, runChecks } from "./runner";
 
 /**
  * Time limit for all checks: enough for a node with a slow login and a slow disk, and short enough for an operator to
  * wait.
  */
-const RUN_LIMIT = Duration.seconds(60);
+const RUN_TIMEOUT = Duration.seconds(60);
 
 export interface DoctorDependencies extends CommandIo {
   /** Loads the environment. @default the one that GVFX_ENV names */
   readonly environment?: () => Environment;
   /** Finds the placeholder values in an environment. @default those left from the worked example */
-  readonly toFillIn?: typeof documentationValues;
+  readonly toFillIn?: typeof findPlaceholders;
   readonly apis?: ApiAddresses;
   /** Show progress while checks run. @default whether standard output is a terminal */
   readonly terminal?: boolean;
@@ -60,7 +60,7 @@ export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
     ...imageChecks(env),
     ...tailnetChecks(env, scope),
     ...vultrChecks(env),
-    ...hereChecks(env, scope),
+    ...localMachineChecks(env, scope),
   ];
 }
 
@@ -68,8 +68,8 @@ export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
  * Returns a failing check for each placeholder left from the worked example. These replace the real checks, whose
  * addresses would not exist.
  */
-function unfilled(env: Environment, values: ReturnType<typeof documentationValues>): Check[] {
-  const file = fileOf(env.name);
+function placeholderChecks(env: Environment, values: ReturnType<typeof findPlaceholders>): Check[] {
+  const file = environmentFilePath(env.name);
   return values.map(({ path, value }) => ({
     id: `environment.${path}`,
     target: file,
@@ -86,11 +86,11 @@ function unfilled(env: Environment, values: ReturnType<typeof documentationValue
 export function doctorCommand(io: DoctorDependencies = {}): Command {
   const {
     environment = () => loadEnvironment(process.env.GVFX_ENV),
-    toFillIn = documentationValues,
+    toFillIn = findPlaceholders,
     apis = API_ADDRESSES,
     write = (text) => void process.stdout.write(text),
     terminal = process.stdout.isTTY,
-    limit = RUN_LIMIT,
+    limit = RUN_TIMEOUT,
   } = io;
   return declareExitCodes(new Command("doctor"), { onError: EXIT.failed })
     .description("check nodes, Consul, Vault, registry and tailnet before a deploy, and print fixes")
@@ -101,10 +101,12 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
         const { env } = connection;
         const credentials = connection.credentials();
         const left = toFillIn(env);
-        const nowhere = leadsNowhere(left);
+        const nowhere = hasClusterPlaceholders(left);
         const bucket = nowhere ? undefined : await planBucketCheck(connection);
-        const checks = bucket ? [...allChecks(env, { forDeploy: true }), ...bucket.checks] : unfilled(env, left);
-        const run = bounded(limit, signal);
+        const checks = bucket
+          ? [...allChecks(env, { forDeploy: true }), ...bucket.checks]
+          : placeholderChecks(env, left);
+        const run = createTimeoutSignal(limit, signal);
         try {
           const progress = terminal && !json ? await terminalProgress(checks) : NO_PROGRESS;
           const seen = await runChecks(
@@ -119,11 +121,15 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
             { signal: run.signal, onResult: progress.onResult },
           );
           await progress.done();
-          const results = seen.map((result) => redacted(result, listSecretValues(credentials)));
+          const results = seen.map((result) => redactSecrets(result, listSecretValues(credentials)));
           write(
-            (json ? jsonReport : textReport)(env.name, results, bucket ? [...notChecked(env), ...bucket.skipped] : []),
+            (json ? jsonReport : textReport)(
+              env.name,
+              results,
+              bucket ? [...listSkippedChecks(env), ...bucket.skipped] : [],
+            ),
           );
-          return signal.aborted ? EXIT.interrupted : EXIT_CODES[verdictOf(results)];
+          return signal.aborted ? EXIT.interrupted : EXIT_CODES[overallVerdict(results)];
         } finally {
           run.release();
         }

@@ -87,7 +87,7 @@ export function createContext(
       { signal, ca: credentials.consulCa, ...credentials.consulClient },
       credentials.consulToken,
     ),
-    vault: (server) => vaultAt(env, credentials, { signal, reach }, server),
+    vault: (server) => createVaultClient(env, credentials, { signal, reach }, server),
     registry,
     hasRegistryLogin: async () => (await registryLogin()) !== undefined,
     registryAt: (host) =>
@@ -123,7 +123,7 @@ function oncePerNode<Result>(read: (node: ProbedNode) => Promise<Result>): (node
   };
 }
 
-function vaultAt(
+function createVaultClient(
   env: Environment,
   credentials: Credentials,
   { signal, reach }: Required<Pick<ContextOptions, "signal" | "reach">>,

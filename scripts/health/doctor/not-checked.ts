@@ -2,10 +2,10 @@
 import { nomadApiName } from "../../../contracts/identity";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
-import type { NotChecked } from "./check";
+import { gvfxInvocation } from "../../command/invocation";
+import type { SkippedCheck } from "./check";
 
-export function notChecked(env: Environment): NotChecked[] {
+export function listSkippedChecks(env: Environment): SkippedCheck[] {
   const { name: environment, consul, vault, vultr, tailnet, nodes, witness, legacy } = env;
   const name = nomadApiName(consul.domain);
   const machines = [...nodes, witness];
@@ -37,7 +37,7 @@ export function notChecked(env: Environment): NotChecked[] {
           {
             title: "the legacy host: its disk space for the data move, its processes, its Convex",
             why: "the data move checks them once the platform is deployed",
-            how: `after the deploy, days before the move: ${gvfxFor(environment)} data move --dry-run`,
+            how: `after the deploy, days before the move: ${gvfxInvocation(environment)} data move --dry-run`,
           },
         ]),
     ...(vultr.enabled

@@ -1,11 +1,11 @@
 /** Shows doctor's progress on a terminal, one line per target. */
 import { listenForNotices } from "../../command/notices";
 import type { Check } from "./check";
-import type { Result } from "./runner";
+import type { DoctorCheckResult } from "./runner";
 
 export interface Progress {
   /** Updates the display. Call it as each check finishes. */
-  readonly onResult: (result: Result) => void;
+  readonly onResult: (result: DoctorCheckResult) => void;
   /** Resolves once all checks have finished and the display is cleared. */
   readonly done: () => Promise<void>;
 }

@@ -1,11 +1,11 @@
 /** Formats doctor's results as text and as JSON. */
-import { verdictOf } from "../acceptance/result";
+import { overallVerdict } from "../acceptance/result";
 import { groupBy } from "../../command/collections";
 import { pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
-import { isWarning, type NotChecked } from "./check";
+import { isWarning, type SkippedCheck } from "./check";
 import type { Verdict } from "../../command/outcome";
-import { type Result } from "./runner";
+import { type DoctorCheckResult } from "./runner";
 
 /** Exit code for each verdict. 2 is skipped because shells use it for incorrect usage. */
 export const EXIT_CODES: Readonly<Record<Verdict, number>> = { pass: 0, fail: 1, inconclusive: 3 };
@@ -14,7 +14,11 @@ export const EXIT_CODES: Readonly<Record<Verdict, number>> = { pass: 0, fail: 1,
  * Formats one line per check, grouped by target. A check that did not pass is followed by its fix, printed once for
  * consecutive checks that share it.
  */
-export function textReport(environment: string, results: readonly Result[], notChecked: readonly NotChecked[]): string {
+export function textReport(
+  environment: string,
+  results: readonly DoctorCheckResult[],
+  notChecked: readonly SkippedCheck[],
+): string {
   const width = Math.max(0, ...results.map(({ check }) => check.title.length));
   const byTarget = groupBy(results, ({ check }) => check.target);
   const lines = [...byTarget].flatMap(([target, own]) => ["", target, ...targetLines(own, width)]);
@@ -27,21 +31,21 @@ export function textReport(environment: string, results: readonly Result[], notC
     ...lines,
     ...(rest.length > 0 ? ["", "Not checked from here", ...rest] : []),
     "",
-    summary(results),
+    formatSummary(results),
     "",
   ].join("\n");
 }
 
-function targetLines(results: readonly Result[], width: number): string[] {
-  const mendOf = (result: Result | undefined): string | undefined =>
+function targetLines(results: readonly DoctorCheckResult[], width: number): string[] {
+  const fixOf = (result: DoctorCheckResult | undefined): string | undefined =>
     result && (result.outcome.verdict !== "pass" || isWarning(result.outcome)) ? result.outcome.mend : undefined;
   return results.flatMap((result, i) => {
     const { check, outcome } = result;
-    const mend = mendOf(result);
+    const mend = fixOf(result);
     const detail = outcome.detail.replaceAll("\n", "\n      ");
     const mark = isWarning(outcome) ? "! warning".padEnd(formatVerdict("pass").length) : formatVerdict(outcome.verdict);
     const line = `  ${mark}  ${check.title.padEnd(width)}  ${detail}`;
-    return mend !== undefined && mend !== mendOf(results[i + 1]) ? [line, formatFix(mend)] : [line];
+    return mend !== undefined && mend !== fixOf(results[i + 1]) ? [line, formatFix(mend)] : [line];
   });
 }
 
@@ -51,23 +55,27 @@ function formatFix(fix: string): string {
   return [`      Fix: ${first}`, ...(commands.length > 0 ? ["", ...commands, ""] : [])].join("\n");
 }
 
-function summary(results: readonly Result[]): string {
-  const { pass, fail, inconclusive } = counts(results);
+function formatSummary(results: readonly DoctorCheckResult[]): string {
+  const { pass, fail, inconclusive } = countVerdicts(results);
   const next = {
     pass: "everything matches the environment",
     fail: "fix the failures before you deploy foundation",
     inconclusive: "nothing failed, but some checks could not run",
-  }[verdictOf(results)];
+  }[overallVerdict(results)];
   const warnings = results.filter(({ outcome }) => isWarning(outcome)).length;
   return `${results.length} checks: ${pass} passed${warnings > 0 ? ` (${pluralize(warnings, "warning")})` : ""}, ${fail} failed, ${inconclusive} inconclusive; ${next}`;
 }
 
-function counts(results: readonly Result[]): Record<Verdict, number> {
+function countVerdicts(results: readonly DoctorCheckResult[]): Record<Verdict, number> {
   const of = (verdict: Verdict): number => results.filter(({ outcome }) => outcome.verdict === verdict).length;
   return { pass: of("pass"), fail: of("fail"), inconclusive: of("inconclusive") };
 }
 
-export function jsonReport(environment: string, results: readonly Result[], notChecked: readonly NotChecked[]): string {
+export function jsonReport(
+  environment: string,
+  results: readonly DoctorCheckResult[],
+  notChecked: readonly SkippedCheck[],
+): string {
   const checks = results.map(({ check: { id, target, title, needs }, outcome }) => ({
     id,
     target,
@@ -75,11 +83,11 @@ export function jsonReport(environment: string, results: readonly Result[], notC
     needs,
     ...outcome,
   }));
-  return `${JSON.stringify({ environment, verdict: verdictOf(results), counts: counts(results), checks, notChecked }, undefined, 2)}\n`;
+  return `${JSON.stringify({ environment, verdict: overallVerdict(results), counts: countVerdicts(results), checks, notChecked }, undefined, 2)}\n`;
 }
 
 /** Removes secrets from a result. The clients never include one, but a server might echo it in an error message. */
-export function redacted({ check, outcome }: Result, secrets: readonly string[]): Result {
+export function redactSecrets({ check, outcome }: DoctorCheckResult, secrets: readonly string[]): DoctorCheckResult {
   const clean = (text: string): string =>
     secrets.filter((secret) => secret.length > 0).reduce((rest, secret) => rest.replaceAll(secret, "(secret)"), text);
   return {

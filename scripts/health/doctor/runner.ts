@@ -7,7 +7,7 @@ import type { Check } from "./check";
 import { inconclusive, type Outcome } from "../../command/outcome";
 import type { DoctorContext } from "./context";
 
-export interface Result {
+export interface DoctorCheckResult {
   readonly check: Check;
   readonly outcome: Outcome;
 }
@@ -16,7 +16,7 @@ export interface RunOptions {
   /** Ends the run; unfinished checks are inconclusive. */
   readonly signal: AbortSignal;
   /** Called as each check ends. */
-  readonly onResult?: (result: Result) => void;
+  readonly onResult?: (result: DoctorCheckResult) => void;
 }
 
 /** Runs the checks concurrently, and returns their results in the order given. */
@@ -24,14 +24,14 @@ export async function runChecks(
   checks: readonly Check[],
   context: DoctorContext,
   { signal, onResult }: RunOptions,
-): Promise<Result[]> {
+): Promise<DoctorCheckResult[]> {
   const ended = new Promise<"ended">((resolve) => {
     if (signal.aborted) resolve("ended");
     signal.addEventListener("abort", () => resolve("ended"), { once: true });
   });
   return Promise.all(
-    checks.map(async (check): Promise<Result> => {
-      const outcome = await Promise.race([outcomeOf(check, context), ended]);
+    checks.map(async (check): Promise<DoctorCheckResult> => {
+      const outcome = await Promise.race([runCheckSafely(check, context), ended]);
       const result = {
         check,
         outcome:
@@ -48,7 +48,7 @@ export async function runChecks(
   );
 }
 
-async function outcomeOf(check: Check, context: DoctorContext): Promise<Outcome> {
+async function runCheckSafely(check: Check, context: DoctorContext): Promise<Outcome> {
   try {
     return await check.run(context);
   } catch (error) {
@@ -65,7 +65,7 @@ async function outcomeOf(check: Check, context: DoctorContext): Promise<Outcome>
  * Returns a signal that aborts after `limit` or when `other` does. `release` also aborts it, which ends requests that
  * checks left open.
  */
-export function bounded(
+export function createTimeoutSignal(
   limit: Duration,
   other: AbortSignal,
 ): { readonly signal: AbortSignal; readonly release: () => void } {

@@ -6,58 +6,58 @@ import { Duration, Size } from "../../../contracts/units";
  * BINGX_RECV_WINDOW, 5 s by default. A tenth of that leaves the rest for the network, and keeps two nodes' logs
  * comparable.
  */
-export const NODE_CLOCK_SKEW = Duration.ms(500);
+export const MAX_NODE_CLOCK_SKEW = Duration.ms(500);
 
 /**
  * Maximum offset of Consul's and Vault's clocks. Both allow 60 s of skew from the clock that signed a workload identity
  * (clock_skew_leeway). The limit is half of that, since either clock may drift.
  */
-export const SERVER_CLOCK_SKEW = Duration.seconds(30);
+export const MAX_SERVER_CLOCK_SKEW = Duration.seconds(30);
 
 /**
  * Maximum 99th percentile latency of synchronous 4 KiB writes. Raft responds only after a write is on disk, and etcd's
  * guidance for the same design is below 10 ms. A slower disk causes leader elections, each of which costs the worker
  * failover_heartbeat_ttl.
  */
-export const SYNC_P99 = Duration.ms(10);
+export const MAX_SYNC_LATENCY_P99 = Duration.ms(10);
 /**
  * Minimum number of writes that must finish within the probe's time limit. Fewer means that the disk is far too slow.
  */
 export const MIN_SYNC_SAMPLES = 20;
 
 /** Free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk. */
-export const NOMAD_DISK = Size.gibibytes(5);
+export const MIN_NOMAD_DISK_SPACE = Size.gibibytes(5);
 /** Free space for a Consul agent's services, checks and logs. */
-export const CONSUL_DISK = Size.gibibytes(1);
+export const MIN_CONSUL_DISK_SPACE = Size.gibibytes(1);
 /**
  * Free space for Docker images. A canary needs two versions of each, the machine learning image alone is several GiB,
  * and images are kept for 30 days.
  */
-export const IMAGE_DISK = Size.gibibytes(20);
+export const MIN_IMAGE_DISK_SPACE = Size.gibibytes(20);
 /**
  * Free space for the data volumes: Postgres with its WAL, MinIO, and a snapshot import, which temporarily doubles the
  * data. `maxSlotWal` is added to this.
  */
-export const VOLUME_DISK = Size.gibibytes(20);
+export const MIN_VOLUME_DISK_SPACE = Size.gibibytes(20);
 /**
  * Free space for backups: the first base backup of the data volumes, and weeks of changes. restic compresses, and each
  * base backup adds only its changed pages.
  * Twice `maxSlotWal` is added to this: a receiver that catches up writes that much to the stream's folder, and a backup
  * run stores it again.
  */
-export const BACKUP_DISK = Size.gibibytes(32);
+export const MIN_BACKUP_DISK_SPACE = Size.gibibytes(32);
 /** Minimum fraction of free inodes. Without free inodes, writes fail as if the disk were full. */
-export const FREE_INODES = 0.1;
+export const MIN_FREE_INODE_FRACTION = 0.1;
 
 /** First Docker version that supports cgroup v2, the default in current distributions. */
-export const MIN_DOCKER = "20.10.0";
+export const MIN_DOCKER_VERSION = "20.10.0";
 /**
  * First Vault version whose JWT login accepts a JSON pointer as the user claim (Vault CHANGELOG 1.11.0), which workload
  * identities need.
  */
-export const MIN_VAULT = "1.11.0";
+export const MIN_VAULT_VERSION = "1.11.0";
 /** First Consul with a DNS token and templated policies (consul CHANGELOG 1.17.0). */
-export const MIN_EXISTING_CONSUL = "1.17.0";
+export const MIN_EXISTING_CONSUL_VERSION = "1.17.0";
 /**
  * Maximum number of minor versions by which agents may trail their servers. Consul's upgrade guide moves two at a time;
  * a larger gap is untested.
@@ -68,14 +68,14 @@ export const MAX_CONSUL_MINORS_BEHIND = 2;
  * Minimum remaining lifetime of a deploy token. A first deploy waits up to 15 min for the witness and several per node,
  * and an expired token would leave it incomplete.
  */
-export const MIN_TOKEN_LIFE = Duration.hours(1);
+export const MIN_TOKEN_LIFETIME = Duration.hours(1);
 /**
  * Minimum remaining lifetime of a personal device's tailnet key, such as a laptop's. It is renewed at each login, and
  * must outlast the migration.
  */
-export const MIN_USER_KEY_LIFE = Duration.days(30);
+export const MIN_USER_KEY_LIFETIME = Duration.days(30);
 /**
  * Minimum remaining lifetime of a CA certificate, so that there is time to plan a rotation before the cluster's
  * connections fail.
  */
-export const MIN_AUTHORITY_LIFE = Duration.days(30);
+export const MIN_CA_LIFETIME = Duration.days(30);

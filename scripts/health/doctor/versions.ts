@@ -14,6 +14,6 @@ export function compareVersions(a: string, b: string): number {
 }
 
 /** Returns a version's major and minor part: "1.21" for "1.21.4". */
-export function minorOf(version: string): string {
+export function majorMinorVersion(version: string): string {
   return version.split(".").slice(0, 2).join(".");
 }

@@ -12,12 +12,15 @@ export interface AlertHistory {
 }
 
 /** Maximum number of points to request per series. Prometheus returns at most 11,000. */
-const MOST_VALUES = 10_000;
+const MAX_POINTS_PER_SERIES = 10_000;
 /** Prometheus's own sampling interval, and so the smallest useful query step. */
-const LOOKS_EVERY_S = 15;
+const MIN_QUERY_STEP_SECONDS = 15;
 
 export async function readAlertHistory(connection: Connection, since: number, now: number): Promise<AlertHistory> {
-  const parts = await Promise.allSettled([alerts(connection, since, now), ledger(connection, since)]);
+  const parts = await Promise.allSettled([
+    readPrometheusAlerts(connection, since, now),
+    readGuardianEvents(connection, since),
+  ]);
   return {
     events: parts.flatMap((part) => (part.status === "fulfilled" ? part.value : [])),
     missing: parts.flatMap((part, n) =>
@@ -28,7 +31,7 @@ export async function readAlertHistory(connection: Connection, since: number, no
   };
 }
 
-async function alerts({ env, urls }: Connection, since: number, now: number): Promise<HistoryEvent[]> {
+async function readPrometheusAlerts({ env, urls }: Connection, since: number, now: number): Promise<HistoryEvent[]> {
   if (!env.metrics) return [];
   const { port } = env.metrics;
   // Prometheus runs on either app node.
@@ -36,12 +39,12 @@ async function alerts({ env, urls }: Connection, since: number, now: number): Pr
     "its metrics",
     env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port })),
   );
-  const step = Math.max(LOOKS_EVERY_S, Math.ceil((now - since) / 1_000 / MOST_VALUES));
+  const step = Math.max(MIN_QUERY_STEP_SECONDS, Math.ceil((now - since) / 1_000 / MAX_POINTS_PER_SERIES));
   // Outages come from the ledger, with their cause.
   const query = `ALERTS{alertstate="firing",alertname!="Outage"}`;
   const series = await queryRange(candidates, query, { start: since / 1_000, end: now / 1_000, step });
   return series.flatMap(({ metric, values }) =>
-    spans(
+    mergeIntoIntervals(
       values.map(([at]) => at),
       step,
     ).map(({ from, to }) => ({
@@ -55,7 +58,7 @@ async function alerts({ env, urls }: Connection, since: number, now: number): Pr
 }
 
 /** Merges sorted timestamps into intervals. A gap of more than two steps starts a new interval. */
-function spans(times: readonly number[], step: number): { from: number; to: number }[] {
+function mergeIntoIntervals(times: readonly number[], step: number): { from: number; to: number }[] {
   const found: { from: number; to: number }[] = [];
   for (const at of times) {
     const last = found.at(-1);
@@ -69,17 +72,17 @@ function spans(times: readonly number[], step: number): { from: number; to: numb
  * Returns the guardian's ledger entries for rollbacks, kill switches, outages and worker count alerts. It skips routine
  * verdicts, of which a night has about a hundred.
  */
-async function ledger(connection: Connection, since: number): Promise<HistoryEvent[]> {
+async function readGuardianEvents(connection: Connection, since: number): Promise<HistoryEvent[]> {
   const variables = new NomadVariables(connection.nomad("reader"));
   const first = `${GUARDIAN_LEDGER}/${new Date(since).toISOString().replace(/[-:.]/g, "")}`;
   const entries = await variables.readAll((await variables.list(GUARDIAN_LEDGER)).filter((path) => path >= first));
   return entries.flatMap((items) => {
-    const what = wordsOf(items);
+    const what = describeLedgerEntry(items);
     return what === undefined ? [] : [{ at: Date.parse(items.at), who: "guardian", what: "said" as const, then: what }];
   });
 }
 
-function wordsOf({ kind, summary, key, from, to, because }: VariableItems): string | undefined {
+function describeLedgerEntry({ kind, summary, key, from, to, because }: VariableItems): string | undefined {
   if (["one-worker", "outage", "kill-switch"].includes(kind)) return summary;
   return kind === "rollback" ? `${key} from ${from} to ${to}, because ${because}` : undefined;
 }

@@ -24,21 +24,21 @@ interface Span {
 }
 
 /** Shortest gap to report. An in-place restart takes less, and users do not notice it. */
-const SHORTEST_MS = 1_000;
+const MIN_REPORTED_GAP_MS = 1_000;
 /** Job deployments within this window are reported as one deploy. */
-const ONE_DEPLOY_MS = 120_000;
+const DEPLOY_GROUPING_WINDOW_MS = 120_000;
 
 export function listEvents(past: NomadHistory, since: number, now: number): HistoryEvent[] {
-  const away = new Map(past.nodes.map(({ name, events }) => [name, awayOf(events, now)]));
+  const downtime = new Map(past.nodes.map(({ name, events }) => [name, nodeDownIntervals(events, now)]));
   const nodes = past.nodes.flatMap(({ name, events }) => [
-    ...away.get(name)!.map((span) => lasting(name, "away", span, now)),
-    ...between(events, /marked as ineligible|drain strategy set/, /marked as eligible/, now).map((span) =>
-      lasting(name, "closed", span, now),
+    ...downtime.get(name)!.map((span) => intervalEvent(name, "away", span, now)),
+    ...intervalsBetweenEvents(events, /marked as ineligible|drain strategy set/, /marked as eligible/, now).map(
+      (span) => intervalEvent(name, "closed", span, now),
     ),
   ]);
   const jobs = [...groupBy(past.allocations, ({ job }) => job)].flatMap(([job, allocations]) =>
-    gapsOf(allocations, away, now).map((gap): HistoryEvent => ({
-      ...lasting(job, "nothing ran", gap, now),
+    findJobGaps(allocations, downtime, now).map((gap): HistoryEvent => ({
+      ...intervalEvent(job, "nothing ran", gap, now),
       ...(gap.then ? { then: gap.then } : {}),
     })),
   );
@@ -48,20 +48,20 @@ export function listEvents(past: NomadHistory, since: number, now: number): Hist
     what: "killed",
     then: `on ${kill.node}, ${formatOomKill(kill)}`,
   }));
-  return [...nodes, ...kills, ...jobs, ...deploys(past)]
+  return [...nodes, ...kills, ...jobs, ...deployEvents(past)]
     .filter(({ at, until }) => (until ?? at) >= since)
     .sort((a, b) => a.at - b.at);
 }
 
-function lasting(who: string, what: HistoryEvent["what"], { from, to }: Span, now: number): HistoryEvent {
+function intervalEvent(who: string, what: HistoryEvent["what"], { from, to }: Span, now: number): HistoryEvent {
   return { at: from, who, what, ...(to < now ? { until: to } : {}) };
 }
 
-const awayOf = (events: readonly PastEvent[], now: number): Span[] =>
-  between(events, /heartbeat missed/, /re-?registered/i, now);
+const nodeDownIntervals = (events: readonly PastEvent[], now: number): Span[] =>
+  intervalsBetweenEvents(events, /heartbeat missed/, /re-?registered/i, now);
 
 /** Returns the intervals from each event that matches `begins` to the next that matches `ends`, or to `now`. */
-function between(events: readonly PastEvent[], begins: RegExp, ends: RegExp, now: number): Span[] {
+function intervalsBetweenEvents(events: readonly PastEvent[], begins: RegExp, ends: RegExp, now: number): Span[] {
   const spans: Span[] = [];
   let from: number | undefined;
   for (const { at, what } of [...events].sort((a, b) => a.at - b.at)) {
@@ -78,7 +78,7 @@ function between(events: readonly PastEvent[], begins: RegExp, ends: RegExp, now
  * Returns the intervals in which an allocation ran, taken from its longest-running task. Other tasks only prepare or
  * clean up.
  */
-function ran({ tasks, status, changedAt }: PastAllocation, now: number): Span[] {
+function allocationRunIntervals({ tasks, status, changedAt }: PastAllocation, now: number): Span[] {
   const end = status === "running" ? now : changedAt;
   const each = tasks.map(({ startedAt, finishedAt, events }): Span[] => {
     if (startedAt === undefined) return [];
@@ -100,42 +100,47 @@ function ran({ tasks, status, changedAt }: PastAllocation, now: number): Span[] 
 }
 
 /** Removes the time in which the allocation's node was down, because no client could reach the allocation then. */
-function reached(spans: readonly Span[], away: readonly Span[]): Span[] {
-  return away.reduce<Span[]>(
-    (left, gone) =>
+function subtractNodeDowntime(spans: readonly Span[], downtime: readonly Span[]): Span[] {
+  return downtime.reduce<Span[]>(
+    (left, outage) =>
       left.flatMap(({ from, to }) =>
         [
-          { from, to: Math.min(to, gone.from) },
-          { from: Math.max(from, gone.to), to },
+          { from, to: Math.min(to, outage.from) },
+          { from: Math.max(from, outage.to), to },
         ].filter((part) => part.from < part.to),
       ),
     [...spans],
   );
 }
 
-function gapsOf(
+function findJobGaps(
   allocations: readonly PastAllocation[],
-  away: ReadonlyMap<string, readonly Span[]>,
+  downtime: ReadonlyMap<string, readonly Span[]>,
   now: number,
 ): (Span & { readonly then?: string })[] {
   const runs = allocations
-    .flatMap((it) => reached(ran(it, now), away.get(it.node) ?? []).map((span) => ({ ...span, node: it.node })))
+    .flatMap((it) =>
+      subtractNodeDowntime(allocationRunIntervals(it, now), downtime.get(it.node) ?? []).map((span) => ({
+        ...span,
+        node: it.node,
+      })),
+    )
     .sort((a, b) => a.from - b.from);
   const gaps: (Span & { then?: string })[] = [];
   let to = runs[0]?.from ?? now;
   for (const run of runs) {
-    if (run.from - to >= SHORTEST_MS) gaps.push({ from: to, to: run.from, then: run.node });
+    if (run.from - to >= MIN_REPORTED_GAP_MS) gaps.push({ from: to, to: run.from, then: run.node });
     to = Math.max(to, run.to);
   }
-  return now - to >= SHORTEST_MS ? [...gaps, { from: to, to: now }] : gaps;
+  return now - to >= MIN_REPORTED_GAP_MS ? [...gaps, { from: to, to: now }] : gaps;
 }
 
-function deploys({ deployments }: NomadHistory): HistoryEvent[] {
+function deployEvents({ deployments }: NomadHistory): HistoryEvent[] {
   const found: { at: number; jobs: string[]; what: HistoryEvent["what"]; then?: string }[] = [];
   for (const { job, status, why, at } of [...deployments].sort((a, b) => a.at - b.at)) {
     const failed = status === "failed";
     const before = found.at(-1);
-    if (!failed && before?.what === "deployed" && at - before.at < ONE_DEPLOY_MS) before.jobs.push(job);
+    if (!failed && before?.what === "deployed" && at - before.at < DEPLOY_GROUPING_WINDOW_MS) before.jobs.push(job);
     else found.push({ at, jobs: [job], what: failed ? "deploy failed" : "deployed", ...(failed ? { then: why } : {}) });
   }
   return found.map(({ jobs, ...rest }) => ({ ...rest, who: [...new Set(jobs)].join(", ") }));

@@ -1,14 +1,14 @@
 /** Formats the output of `gvfx status --since`, one line per event. */
 import type { Environment } from "../../../environments/schema";
 import { formatTable } from "../../command/format";
-import { span } from "../status/report";
+import { formatTimeSpan } from "../status/report";
 import type { HistoryEvent } from "./events";
 
 /** Maximum number of events to print, so that the output is quick to read during an incident. */
-const LINES = 10;
+const MAX_EVENT_LINES = 10;
 
 /** Maximum number of jobs to name in a line. More are shown as a count, and --json lists them. */
-const MOST_JOBS = 3;
+const MAX_NAMED_JOBS = 3;
 
 export function historyText(
   { name, nomad }: Pick<Environment, "name" | "nomad">,
@@ -21,11 +21,15 @@ export function historyText(
   const head = `${name}, since ${moment(since.getTime())} UTC`;
   const unasked = missing.map((why) => `Not checked: ${why}`);
   if (all.length === 0) return [`${head}: no node or job was down, and nothing was deployed.`, ...unasked].join("\n");
-  const more = all.length - LINES;
+  const more = all.length - MAX_EVENT_LINES;
   return [
     head,
     ...(more > 0 ? [`  ${more} earlier: use --json to list them`] : []),
-    ...formatTable(all.slice(-LINES).map((it) => [moment(it.at), few(it.who), wordsOf(it, now.getTime())])),
+    ...formatTable(
+      all
+        .slice(-MAX_EVENT_LINES)
+        .map((it) => [moment(it.at), abbreviateJobList(it.who), describeEvent(it, now.getTime())]),
+    ),
     ...(all.some(({ what }) => what === "away")
       ? [
           `Nomad takes up to ${nomad.minHeartbeatTtl.times(2).plus(nomad.heartbeatGrace)} to detect a lost node, so the node and its jobs may have been down that much longer.`,
@@ -35,13 +39,14 @@ export function historyText(
   ].join("\n");
 }
 
-function few(who: string): string {
+function abbreviateJobList(who: string): string {
   const jobs = who.split(", ");
-  return jobs.length > MOST_JOBS ? `${jobs.length} jobs` : who;
+  return jobs.length > MAX_NAMED_JOBS ? `${jobs.length} jobs` : who;
 }
 
-function wordsOf({ at, until, what, then }: HistoryEvent, now: number): string {
-  const lasted = until === undefined ? `for ${span(now - at)} (ongoing)` : `for ${span(until - at)}`;
+function describeEvent({ at, until, what, then }: HistoryEvent, now: number): string {
+  const lasted =
+    until === undefined ? `for ${formatTimeSpan(now - at)} (ongoing)` : `for ${formatTimeSpan(until - at)}`;
   switch (what) {
     case "away":
       return `was down ${lasted}`;

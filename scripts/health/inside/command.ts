@@ -7,16 +7,16 @@ import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runInteractive, runScript, type SshTarget } from "../../systems/ssh";
-import { jobLogs } from "./job-logs";
-import { LOG_UNITS, lineCount } from "./options";
-import { chosen, jobNamed, runningTasks } from "./tasks";
+import { printJobLogs } from "./job-logs";
+import { LOG_UNITS, parseLineCount } from "./options";
+import { selectTask, resolveJobName, runningTasks } from "./tasks";
 
-export interface InsideDependencies extends CommandIo {
+export interface LogsAndExecDependencies extends CommandIo {
   /** Whether the session is interactive. @default whether standard input and output are a terminal */
   readonly terminal?: boolean;
   /** Creates the Nomad client. @default a client with the environment's reader token */
@@ -38,10 +38,10 @@ interface LogFlags {
   readonly unit: string;
 }
 
-const CREDENTIALS =
+const CREDENTIALS_HELP =
   "\nNeeds NOMAD_TOKEN (the reader token is enough) to locate a job, and the node's key in the SSH agent, as a deploy does. The lab needs neither.";
 
-export function insideCommands(environment: () => Environment, io: InsideDependencies = {}): Command[] {
+export function logsAndExecCommands(environment: () => Environment, io: LogsAndExecDependencies = {}): Command[] {
   const {
     terminal = Boolean(process.stdin.isTTY && process.stdout.isTTY),
     nomad = (connection) => new NomadClient(connection.nomad("reader")),
@@ -53,18 +53,20 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
     .description("print the logs of a node, or of a job and its last failed allocation")
     .argument("<job|node>", "for example gvfx-api, server-1")
     .option("-f, --follow", "keep printing new lines", false)
-    .addOption(new Option("-n, --tail <lines>", "number of recent lines to print").argParser(lineCount).default(100))
+    .addOption(
+      new Option("-n, --tail <lines>", "number of recent lines to print").argParser(parseLineCount).default(100),
+    )
     .addOption(new Option("--unit <unit>", "systemd unit, for a node").choices(LOG_UNITS).default("nomad"))
-    .addHelpText("after", CREDENTIALS)
+    .addHelpText("after", CREDENTIALS_HELP)
     .action(
       run(
         async ({ env, connection, write, signal }, name: string, { follow, tail, unit }: LogFlags) => {
-          const status = `${gvfxFor(env.name)} status`;
-          const place = placeOf(env, name);
+          const status = `${gvfxInvocation(env.name)} status`;
+          const place = resolveNodeOrJob(env, name);
           let silent = false;
           // A node that cannot be reached does not hide the logs of the others.
           const on = (node: string, command: readonly string[], onLine: (line: string) => void) =>
-            script(connection.machine(node), whileConnected(command), onLine, signal).catch((error: Error) => {
+            script(connection.machine(node), killOnDisconnectScript(command), onLine, signal).catch((error: Error) => {
               if (signal.aborted) return;
               write(`The logs on ${node} could not be read: ${error.message}. Fix: check the node with ${status}`);
               silent = true;
@@ -73,7 +75,7 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
             const journal = ["journalctl", "--no-pager", "--unit", unit, "--lines", `${tail}`];
             await on(place.node, [...journal, ...(follow ? ["--follow"] : [])], write);
           } else
-            await jobLogs(
+            await printJobLogs(
               place.job,
               { follow, tail },
               {
@@ -96,7 +98,7 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
     .argument("<command...>", "after --, for example: -- sh")
     .option("--node <name>", "which node, for a job that runs on several")
     .option("--task <name>", "which task, for a job with several")
-    .addHelpText("after", CREDENTIALS)
+    .addHelpText("after", CREDENTIALS_HELP)
     .action(
       run(
         async (
@@ -105,10 +107,10 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
           command: string[],
           choice: { readonly node?: string; readonly task?: string },
         ) => {
-          const place = placeOf(env, name);
+          const place = resolveNodeOrJob(env, name);
           if ("node" in place) return attach(connection.machine(place.node), command, terminal);
           const tasks = runningTasks(await nomad(connection).allocations(), env.nodes, place.job);
-          const { node, container } = chosen(tasks, choice, place.job, `${gvfxFor(env.name)} status`);
+          const { node, container } = selectTask(tasks, choice, place.job, `${gvfxInvocation(env.name)} status`);
           const inside = ["docker", "exec", terminal ? "-it" : "-i", container, ...command];
           return attach(connection.machine(node.name), inside, terminal);
         },
@@ -122,7 +124,7 @@ export function insideCommands(environment: () => Environment, io: InsideDepende
  * lines would stay on the node. The braces make the shell read the whole script first, because `cat` shares its
  * standard input.
  */
-export function whileConnected(command: readonly string[]): string {
+export function killOnDisconnectScript(command: readonly string[]): string {
   return `{ exec 3<&0
 ${command.map(quoted).join(" ")} 2>&1 </dev/null & it=$!
 { cat <&3; kill $it; } >/dev/null 2>&1 & watch=$!
@@ -131,13 +133,13 @@ wait $it; status=$?; kill $watch; exit $status; }
 }
 
 /** Resolves a name to an app node or a job. @throws Error listing the nodes if it is neither */
-function placeOf(env: Environment, name: string): { readonly node: string } | { readonly job: string } {
+function resolveNodeOrJob(env: Environment, name: string): { readonly node: string } | { readonly job: string } {
   if (env.nodes.some((node) => node.name === name)) return { node: name };
-  const job = jobNamed(name);
+  const job = resolveJobName(name);
   if (job) return { job };
   const nodes = env.nodes.map((node) => node.name).join(", ");
   throw new Error(
     `"${name}" is neither a job nor an app node of "${env.name}"\n` +
-      `Nothing was read or run.\nFix: name a node (${nodes}), or a job listed by: ${gvfxFor(env.name)} status`,
+      `Nothing was read or run.\nFix: name a node (${nodes}), or a job listed by: ${gvfxInvocation(env.name)} status`,
   );
 }

@@ -22,7 +22,7 @@ export interface JobLogSources<Node extends { readonly name: string }> {
 const BYTES_PER_LINE = 250;
 
 /** Prints the logs of a job's last failed allocation and running tasks. @throws Error if the job has no allocation */
-export async function jobLogs<Node extends { readonly name: string }>(
+export async function printJobLogs<Node extends { readonly name: string }>(
   job: string,
   { follow, tail }: JobLogOptions,
   { client, nodes, write, docker, status }: JobLogSources<Node>,

@@ -5,7 +5,7 @@ import { InvalidArgumentError } from "commander";
 export const LOG_UNITS = ["nomad", "consul", "docker", "ssh"] as const;
 
 /** Parses a line count option. @throws InvalidArgumentError, which Commander prints with the option's name */
-export function lineCount(text: string): number {
+export function parseLineCount(text: string): number {
   if (!/^\d+$/.test(text)) throw new InvalidArgumentError("must be a number of lines.");
   return Number(text);
 }

@@ -2,11 +2,11 @@
 import { JOBS, type JobName } from "../../../contracts/services";
 import type { NomadAllocation } from "../../systems/nomad/client";
 
-interface Named {
+interface NamedNode {
   readonly name: string;
 }
 
-export interface RunningTask<Node extends Named = Named> {
+export interface RunningTask<Node extends NamedNode = NamedNode> {
   readonly job: string;
   readonly group: string;
   readonly task: string;
@@ -17,7 +17,7 @@ export interface RunningTask<Node extends Named = Named> {
 }
 
 /** Returns the running tasks of one job or of all jobs, sorted by job, node and task. */
-export function runningTasks<Node extends Named>(
+export function runningTasks<Node extends NamedNode>(
   allocations: readonly NomadAllocation[],
   nodes: readonly Node[],
   job?: string,
@@ -39,20 +39,20 @@ export function runningTasks<Node extends Named>(
             }))
         : [];
     })
-    .sort((a, b) => key(a).localeCompare(key(b)));
+    .sort((a, b) => taskSortKey(a).localeCompare(taskSortKey(b)));
 }
 
-function key({ job, node, task, allocation }: RunningTask): string {
+function taskSortKey({ job, node, task, allocation }: RunningTask): string {
   return [job, node.name, task, allocation].join(" ");
 }
 
 /** Resolves a full or short job name, such as "gvfx-api" or "api". Returns undefined for an unknown name. */
-export function jobNamed(name: string): JobName | undefined {
+export function resolveJobName(name: string): JobName | undefined {
   return Object.values(JOBS).find((job) => job === name || job === `gvfx-${name}`);
 }
 
 /** Returns the first task that matches the --node and --task options. @throws Error listing the valid choices */
-export function chosen<Task extends { readonly node: { readonly name: string }; readonly task: string }>(
+export function selectTask<Task extends { readonly node: { readonly name: string }; readonly task: string }>(
   tasks: readonly Task[],
   { node, task }: { readonly node?: string; readonly task?: string },
   job: string,

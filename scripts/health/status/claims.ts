@@ -2,23 +2,23 @@
 import { openClaims } from "../../procedure/open-claims";
 import { formatClaim, type ClaimStatus } from "../../procedure/claims";
 import type { Connection, CommandHints } from "../../systems/connection";
-import { seen } from "./look";
-import type { Problem, Seen } from "./report";
+import { tryQuery } from "./observation";
+import type { Problem, QueryResult } from "./report";
 
-export interface ClaimsSeen {
-  readonly claims: Seen<readonly ClaimStatus[]>;
+export interface ObservedClaims {
+  readonly claims: QueryResult<readonly ClaimStatus[]>;
   /** Why the cutover's ledger was not read. A cutover that wrote no claim is recorded only there. */
   readonly ledgerError?: string;
 }
 
-export async function readClaims(connection: Connection): Promise<ClaimsSeen> {
+export async function readClaims(connection: Connection): Promise<ObservedClaims> {
   let ledgerError: string | undefined;
   const asReader = { ...connection, nomad: () => connection.nomad("reader") };
-  const claims = await seen(() => openClaims(asReader, (line) => (ledgerError = line)).inspect());
+  const claims = await tryQuery(() => openClaims(asReader, (line) => (ledgerError = line)).inspect());
   return { claims, ledgerError };
 }
 
-export function claimProblems(claims: ClaimsSeen["claims"], help: CommandHints): Problem[] {
+export function claimProblems(claims: ObservedClaims["claims"], help: CommandHints): Problem[] {
   if ("error" in claims)
     return claims.unasked ? [] : [{ what: `the claims cannot be read: ${claims.error}`, help: help.consul() }];
   return claims.value
@@ -29,13 +29,13 @@ export function claimProblems(claims: ClaimsSeen["claims"], help: CommandHints):
     }));
 }
 
-const STATES: Readonly<Record<ClaimStatus["state"], string>> = {
+const CLAIM_STATE_TEXTS: Readonly<Record<ClaimStatus["state"], string>> = {
   running: "is running",
   "half-done": "is incomplete",
   stale: "exited without releasing its claim, which blocks nothing",
 };
 
-export function claimsText(claims: ClaimsSeen["claims"] | undefined): string[] {
+export function claimsText(claims: ObservedClaims["claims"] | undefined): string[] {
   if (!claims || "error" in claims || claims.value.length === 0) return [];
   const lines = claims.value.map((claim) => {
     const { state, downtime } = claim;
@@ -43,7 +43,7 @@ export function claimsText(claims: ClaimsSeen["claims"] | undefined): string[] {
       state === "running" && downtime
         ? `; planned downtime (${downtime.step}) until ${downtime.until.slice(0, 19).replace("T", " ")} UTC`
         : "";
-    return `  ${formatClaim(claim)} ${STATES[state]}${planned}`;
+    return `  ${formatClaim(claim)} ${CLAIM_STATE_TEXTS[state]}${planned}`;
   });
   return ["", "Claims", ...lines];
 }

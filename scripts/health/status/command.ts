@@ -16,29 +16,30 @@ import { listEvents } from "../history/events";
 import { historyText } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
 import { claimsText } from "./claims";
-import { platformStatus, type PlatformStatus } from "./status";
-import { alarmText, clusterText, jobsText, momentsText, recoveryText, verdictText } from "./text";
+import { collectPlatformStatus, type PlatformStatus } from "./status";
+import { alarmText, clusterText, jobsText, freshnessAndExpiryText, recoveryText, verdictText } from "./text";
 import { haltText } from "./trading";
 
 /** Pause between refreshes with `--watch`. Collecting the status takes one to two seconds. */
-const AGAIN_AFTER = Duration.seconds(5);
-const CLEAR = "\u001b[H\u001b[2J";
+const WATCH_INTERVAL = Duration.seconds(5);
+const CLEAR_TERMINAL = "\u001b[H\u001b[2J";
 
 export interface StatusDependencies extends CommandIo {
   /** Whether `--watch` clears the terminal before each refresh. @default true on a terminal */
   readonly terminal?: boolean;
   /** Collects the current status. @default queries the real environment */
-  readonly look?: (connection: Connection) => Promise<PlatformStatus>;
+  readonly readStatus?: (connection: Connection) => Promise<PlatformStatus>;
   /** Reads Nomad's history for `--since`. @default queries the real environment */
-  readonly past?: (connection: Connection) => Promise<NomadHistory>;
+  readonly readHistory?: (connection: Connection) => Promise<NomadHistory>;
   /** Reads the alert history for `--since`. @default readAlertHistory */
-  readonly told?: typeof readAlertHistory;
+  readonly readAlerts?: typeof readAlertHistory;
 }
 
 export function statusCommand(environment: () => Environment, io: StatusDependencies = {}): Command {
-  const { terminal = process.stdout.isTTY, look = platformStatus } = io;
-  const { past = (connection: Connection) => readNomadHistory(new NomadApi(connection.nomad("reader"))) } = io;
-  const { told: alsoTold = readAlertHistory } = io;
+  const { terminal = process.stdout.isTTY, readStatus: look = collectPlatformStatus } = io;
+  const { readHistory: past = (connection: Connection) => readNomadHistory(new NomadApi(connection.nomad("reader"))) } =
+    io;
+  const { readAlerts: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
       "check the platform's health (quorum, jobs, worker, trading halt, claims, feeds, backups, recovery kit, certificates) and print a fix for each problem",
@@ -88,8 +89,8 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no probl
           }
           for (;;) {
             const status = await look(connection);
-            write(`${watch && terminal ? CLEAR : ""}${json ? formatJson(status) : statusText(status)}`);
-            if (watch) await pause(AGAIN_AFTER.milliseconds, undefined, { signal }).catch(() => undefined);
+            write(`${watch && terminal ? CLEAR_TERMINAL : ""}${json ? formatJson(status) : statusText(status)}`);
+            if (watch) await pause(WATCH_INTERVAL.milliseconds, undefined, { signal }).catch(() => undefined);
             if (watch && !signal.aborted) continue;
             return status.problems.length > 0 ? EXIT.failed : status.unasked.length > 0 ? EXIT.inconclusive : EXIT.ok;
           }
@@ -112,7 +113,7 @@ export function statusText(status: PlatformStatus): string {
     ...jobsText(jobs),
     ...(kills.length === 0 ? [] : ["", ...kills]),
     ...recoveryText(status.continuousBackup, status.kit),
-    ...momentsText(ages, ends, at),
+    ...freshnessAndExpiryText(ages, ends, at),
     ...(unasked.length === 0 ? [] : ["", "Not checked", ...unasked.map((why) => `  ${why}`)]),
     "",
     ...(problems.length === 0 && unasked.length > 0

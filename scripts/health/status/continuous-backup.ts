@@ -7,7 +7,7 @@ import { nodeWithoutData, type Environment } from "../../../environments/schema"
 import { formatRange } from "../../data/restore/ranges";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
-import { span, type PlatformSeen, type Problem } from "./report";
+import { formatTimeSpan, type ObservedPlatform, type Problem } from "./report";
 
 /**
  * Age at which the backup stream's report is stale. Allows for a Nomad leader election and for this machine's clock
@@ -45,14 +45,14 @@ export async function readBackupReports(nomad: NomadClient): Promise<BackupRepor
 const parseTime = (text: string | undefined): number => Date.parse(text ?? "");
 
 /** Returns a WAL stream's start time, which the receiver encodes in the stream's id. */
-const beganAt = (id: string): number =>
+const streamStartTime = (id: string): number =>
   parseTime(id.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)$|.*/, "$1-$2-$3T$4:$5:$6Z"));
 
 /** Derives the continuous backup's state, range, lag and problem from its jobs' reports. Performs no I/O. */
 export function assessContinuousBackup(
   env: Environment,
   { runs, stream, deployedAt }: BackupReports,
-  { nomad }: Pick<PlatformSeen, "nomad">,
+  { nomad }: Pick<ObservedPlatform, "nomad">,
   help: CommandHints,
   now: Date,
 ): ContinuousBackup {
@@ -62,7 +62,7 @@ export function assessContinuousBackup(
   // The stream has advanced since a fresh report was written, so measure its lag at the time of the report.
   const markAge = (isFresh ? reportedAt : +now) - until;
   const lags = [stream.base ? markAge : NaN, +now - parseTime(runs.recoveryPoint)].filter(Number.isFinite);
-  const age = +now - (stream.stream ? beganAt(stream.stream) : (deployedAt?.getTime() ?? NaN));
+  const age = +now - (stream.stream ? streamStartTime(stream.stream) : (deployedAt?.getTime() ?? NaN));
   const isNew = !stream.base && age <= maxLag.milliseconds;
 
   function findProblem(): readonly [what: string, job?: string] | undefined {
@@ -77,10 +77,10 @@ export function assessContinuousBackup(
       ];
     if (Number.isNaN(markAge)) return isNew ? undefined : [`nothing has been received${why}`];
     if (markAge > maxLag.milliseconds)
-      return [`the lag is ${span(markAge)}, over the limit of ${span(maxLag.milliseconds)}${why}`];
+      return [`the lag is ${formatTimeSpan(markAge)}, over the limit of ${formatTimeSpan(maxLag.milliseconds)}${why}`];
     if (stream.base || age <= lateAfter.milliseconds) return undefined;
     return [
-      `the stream has had no base backup for over ${span(lateAfter.milliseconds)}, so it cannot be restored`,
+      `the stream has had no base backup for over ${formatTimeSpan(lateAfter.milliseconds)}, so it cannot be restored`,
       JOBS.backup,
     ];
   }
@@ -108,7 +108,7 @@ export function continuousBackupRows({ state, range, lagSeconds, singleNode }: C
       : "no current range; `data backups` lists earlier ones";
   const rows = [
     ["recoverable", range ? formatRange(range) : withoutRange],
-    ["lag", lagSeconds === undefined ? "no recovery point yet" : span(lagSeconds * 1_000)],
+    ["lag", lagSeconds === undefined ? "no recovery point yet" : formatTimeSpan(lagSeconds * 1_000)],
   ];
   if (!singleNode) return rows;
   const copy = singleNode.offSite ? "and copied to S3" : "AND NOWHERE ELSE: set dataPlane.backup.s3";

@@ -4,10 +4,10 @@ import { JOBS } from "../../../contracts/services";
 import type { Duration } from "../../../contracts/units";
 import type { NomadAllocation, NomadJob, NomadNode, NomadServer } from "../../systems/nomad/client";
 import type { LeaseStatus } from "../../worker/assess";
-import { alarmOf } from "../../worker/text";
+import { formatLeaseAlarm } from "../../worker/text";
 
 /** A query's value, or the reason why it is unavailable. */
-export type Seen<T> =
+export type QueryResult<T> =
   | { readonly value: T }
   | {
       readonly error: string;
@@ -15,34 +15,34 @@ export type Seen<T> =
       readonly unasked?: true;
     };
 
-export interface JobSeen {
+export interface ObservedJob {
   readonly id: string;
   /** Undefined if the job is not registered in Nomad. */
   readonly job: NomadJob | undefined;
   readonly allocations: readonly NomadAllocation[];
 }
 
-export interface PlatformSeen {
-  readonly nomad: Seen<{
+export interface ObservedPlatform {
+  readonly nomad: QueryResult<{
     readonly servers: readonly NomadServer[];
     readonly nodes: readonly NomadNode[];
-    readonly jobs: readonly JobSeen[];
+    readonly jobs: readonly ObservedJob[];
   }>;
-  readonly consul: Seen<{
+  readonly consul: QueryResult<{
     readonly leader: string;
     /** Undefined if the token may not list Consul's servers. */
     readonly servers: readonly { readonly name: string; readonly healthy: boolean }[] | undefined;
     readonly failingAllocations: ReadonlySet<string>;
   }>;
   /** Absent in an environment without Vault. */
-  readonly vault?: Seen<{ readonly initialized: boolean; readonly sealed: boolean }>;
+  readonly vault?: QueryResult<{ readonly initialized: boolean; readonly sealed: boolean }>;
   /**
    * The API's health through each node's gateway, as a client sees it. This may differ from what Nomad and Consul
    * report.
    */
   readonly gateways: readonly { readonly node: string; readonly problem: string | undefined }[];
   /** Which side may run the worker, and which one does. */
-  readonly lease: Seen<LeaseStatus>;
+  readonly lease: QueryResult<LeaseStatus>;
   /** The servers, clients and jobs that the environment should have. */
   readonly expected: {
     readonly namespace: string;
@@ -88,7 +88,7 @@ export interface JobStatus {
 
 const NOT_DEPLOYED = "not deployed";
 
-export function jobsOf({ nomad, consul, expected }: PlatformSeen): JobStatus[] {
+export function assessJobs({ nomad, consul, expected }: ObservedPlatform): JobStatus[] {
   if ("error" in nomad) return [];
   const failing = "value" in consul ? consul.value.failingAllocations : new Set<string>();
   return nomad.value.jobs.map((job) =>
@@ -97,7 +97,7 @@ export function jobsOf({ nomad, consul, expected }: PlatformSeen): JobStatus[] {
 }
 
 /** Returns the platform's problems, each with a command that helps to fix it. */
-export function platformProblems(seen: PlatformSeen, jobs: readonly JobStatus[], help: CommandHints): Problem[] {
+export function platformProblems(seen: ObservedPlatform, jobs: readonly JobStatus[], help: CommandHints): Problem[] {
   return [
     ...consulProblems(seen, help),
     ...vaultProblems(seen, help),
@@ -106,18 +106,18 @@ export function platformProblems(seen: PlatformSeen, jobs: readonly JobStatus[],
       ? []
       : gatewayProblems(seen, help)),
     ...leaseProblems(seen, help),
-    ...missingJobs(jobs, help),
-    ...together(seen, jobs, help),
+    ...undeployedJobProblems(jobs, help),
+    ...colocatedReplicaProblems(seen, jobs, help),
     ...jobs.flatMap((job) =>
       job.problem && job.problem !== NOT_DEPLOYED
-        ? [{ what: `${job.id}: ${job.problem}`, help: jobHelp(job, seen, help) }]
+        ? [{ what: `${job.id}: ${job.problem}`, help: suggestJobFix(job, seen, help) }]
         : [],
     ),
   ];
 }
 
 /** Reports all undeployed jobs as one problem, because one deploy creates them all. */
-function missingJobs(jobs: readonly JobStatus[], { deploy }: CommandHints): Problem[] {
+function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: CommandHints): Problem[] {
   const missing = jobs.filter(({ problem }) => problem === NOT_DEPLOYED).map(({ id }) => id);
   return missing.length === 0 ? [] : [{ what: `${missing.join(", ")}: ${NOT_DEPLOYED}`, help: deploy }];
 }
@@ -125,8 +125,8 @@ function missingJobs(jobs: readonly JobStatus[], { deploy }: CommandHints): Prob
 /**
  * Reports services whose replicas are all on one node, as happens after a node loss until the guardian rebalances them.
  */
-function together(
-  { nomad, expected }: PlatformSeen,
+function colocatedReplicaProblems(
+  { nomad, expected }: ObservedPlatform,
   jobs: readonly JobStatus[],
   { reschedule: moved }: CommandHints,
 ): Problem[] {
@@ -150,9 +150,9 @@ function together(
  * case the guardian is down or its own was denied. An unhealthy node is reported separately, and gets its allocation
  * when it recovers.
  */
-function jobHelp(
+function suggestJobFix(
   { id, kind, dead, allocations }: JobStatus,
-  { nomad, expected }: PlatformSeen,
+  { nomad, expected }: ObservedPlatform,
   help: CommandHints,
 ): string {
   const takesWork = (name: string) =>
@@ -174,13 +174,17 @@ function jobHelp(
  * Evaluates one job's health. A system job needs one allocation on each of `nodes` nodes. A periodic or batch job is
  * healthy if it is registered and not stopped.
  */
-export function jobStatus({ id, job, allocations }: JobSeen, failing: ReadonlySet<string>, nodes: number): JobStatus {
+export function jobStatus(
+  { id, job, allocations }: ObservedJob,
+  failing: ReadonlySet<string>,
+  nodes: number,
+): JobStatus {
   const none = { id, desired: 0, running: 0, healthy: 0, allocations: [], dead: [] };
   if (!job) return { ...none, kind: "", problem: NOT_DEPLOYED };
   if (job.stopped) return { ...none, kind: job.type, problem: "stopped" };
   if (job.periodic || job.type === "batch" || job.type === "sysbatch")
     return { ...none, kind: job.periodic ? "periodic" : job.type, problem: undefined };
-  const current = (job.type === "system" ? newestOfNodes(allocations) : allocations).filter(
+  const current = (job.type === "system" ? newestAllocationPerNode(allocations) : allocations).filter(
     ({ desired }) => desired === "run",
   );
   const wanted = current.map((allocation) => allocationStatus(allocation, failing));
@@ -211,7 +215,7 @@ export function jobStatus({ id, job, allocations }: JobSeen, failing: ReadonlySe
  * Keeps only the newest allocation per node and group, because a system job's replaced allocation still has the desired
  * status "run".
  */
-function newestOfNodes(allocations: readonly NomadAllocation[]): NomadAllocation[] {
+function newestAllocationPerNode(allocations: readonly NomadAllocation[]): NomadAllocation[] {
   return allocations.filter(
     (it) =>
       !allocations.some(
@@ -241,12 +245,16 @@ function allocationStatus(allocation: NomadAllocation, failing: ReadonlySet<stri
 }
 
 /** Reports a failed query as a problem, unless it was skipped for a missing credential. */
-function silent(name: string, seen: { readonly error: string; readonly unasked?: true }, help: string): Problem[] {
+function failedQueryProblems(
+  name: string,
+  seen: { readonly error: string; readonly unasked?: true },
+  help: string,
+): Problem[] {
   return seen.unasked ? [] : [{ what: `${name}: ${seen.error}`, help }];
 }
 
-function consulProblems({ consul, expected }: PlatformSeen, help: CommandHints): Problem[] {
-  if ("error" in consul) return silent("Consul", consul, help.consul());
+function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHints): Problem[] {
+  if ("error" in consul) return failedQueryProblems("Consul", consul, help.consul());
   const { leader, servers } = consul.value;
   if (!leader) return [{ what: "Consul has no leader", help: help.consul() }];
   const healthy = servers?.filter((server) => server.healthy) ?? [];
@@ -260,16 +268,19 @@ function consulProblems({ consul, expected }: PlatformSeen, help: CommandHints):
     : [];
 }
 
-function vaultProblems({ vault }: PlatformSeen, { vault: look, sealed, deploy, vaultName }: CommandHints): Problem[] {
+function vaultProblems(
+  { vault }: ObservedPlatform,
+  { vault: look, sealed, deploy, vaultName }: CommandHints,
+): Problem[] {
   if (!vault) return [];
-  if ("error" in vault) return silent(vaultName, vault, look);
+  if ("error" in vault) return failedQueryProblems(vaultName, vault, look);
   if (!vault.value.initialized) return [{ what: `${vaultName} is not initialized`, help: deploy }];
   return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];
 }
 
-function nomadProblems({ nomad, expected }: PlatformSeen, help: CommandHints): Problem[] {
+function nomadProblems({ nomad, expected }: ObservedPlatform, help: CommandHints): Problem[] {
   if ("error" in nomad)
-    return silent(
+    return failedQueryProblems(
       "Nomad",
       nomad,
       nomad.error.includes(NOT_DEPLOYED) ? help.deploy : help.machine(expected.nodes[0], "nomad"),
@@ -311,19 +322,19 @@ function nomadProblems({ nomad, expected }: PlatformSeen, help: CommandHints): P
   ];
 }
 
-function gatewayProblems({ gateways }: PlatformSeen, help: CommandHints): Problem[] {
+function gatewayProblems({ gateways }: ObservedPlatform, help: CommandHints): Problem[] {
   return gateways.flatMap(({ node, problem }) =>
     problem ? [{ what: `the API through the gateway of ${node}: ${problem}`, help: help.job(JOBS.gateway) }] : [],
   );
 }
 
-function leaseProblems({ consul, lease }: PlatformSeen, help: CommandHints): Problem[] {
+function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints): Problem[] {
   // A Consul outage is already reported as a problem of its own.
   if ("error" in consul || !consul.value.leader) return [];
-  if ("error" in lease) return silent("the worker's lease", lease, help.lease);
+  if ("error" in lease) return failedQueryProblems("the worker's lease", lease, help.lease);
   const { owner, well, verdict, mayRun, runs, next } = lease.value;
   if (owner === undefined) return [{ what: `the worker may be run by ${mayRun}`, help: help.deploy }];
-  if (well || (verdict === "nobody" && !alarmOf(lease.value))) return [];
+  if (well || (verdict === "nobody" && !formatLeaseAlarm(lease.value))) return [];
   return [
     {
       what: `${JOBS.worker}: may be run by ${mayRun}; runs: ${runs}`,
@@ -333,7 +344,7 @@ function leaseProblems({ consul, lease }: PlatformSeen, help: CommandHints): Pro
 }
 
 /** Lists the reasons why it could not be verified that exactly one worker runs. */
-export function uncheckedWorkers({ lease }: Pick<PlatformSeen, "lease">): string[] {
+export function listWorkerCheckGaps({ lease }: Pick<ObservedPlatform, "lease">): string[] {
   if ("error" in lease) return [];
   const { verdict, holder, runs, seen } = lease.value;
   const { unleased = { problem: "it was not queried" } } = seen;
@@ -345,7 +356,7 @@ export function uncheckedWorkers({ lease }: Pick<PlatformSeen, "lease">): string
 }
 
 /** The age of something that must stay fresh, such as a feed's newest row or the newest backup. */
-export interface Age {
+export interface Freshness {
   readonly what: string;
   /** Time of the newest item; undefined if there is none. */
   readonly since: Date | undefined;
@@ -356,7 +367,7 @@ export interface Age {
 }
 
 /** The expiry of something that must be renewed, such as a certificate. */
-export interface End {
+export interface Expiry {
   readonly what: string;
   readonly at: Date;
   /** Remaining lifetime at which renewal is due. */
@@ -364,25 +375,32 @@ export interface End {
   readonly help: string;
 }
 
-export function ageProblems(ages: readonly Age[], now: Date): Problem[] {
+export function stalenessProblems(ages: readonly Freshness[], now: Date): Problem[] {
   return ages.flatMap(({ what, since, firstDue, atMost, help }) => {
     if (firstDue && now < firstDue) return [];
-    if (since === undefined) return [{ what: `${what}: none within ${span(atMost.milliseconds)}`, help }];
+    if (since === undefined) return [{ what: `${what}: none within ${formatTimeSpan(atMost.milliseconds)}`, help }];
     const age = now.getTime() - since.getTime();
     const most = atMost.milliseconds;
-    return age > most ? [{ what: `${what}: ${span(age)} old, over the limit of ${span(most)}`, help }] : [];
+    return age > most
+      ? [{ what: `${what}: ${formatTimeSpan(age)} old, over the limit of ${formatTimeSpan(most)}`, help }]
+      : [];
   });
 }
 
-export function endProblems(ends: readonly End[], now: Date): Problem[] {
+export function expiryProblems(ends: readonly Expiry[], now: Date): Problem[] {
   return ends.flatMap(({ what, at, renewWithin, help }) => {
     const left = at.getTime() - now.getTime();
     if (left > renewWithin.milliseconds) return [];
-    return [{ what: left > 0 ? `${what} expires in ${span(left)}` : `${what} expired ${span(-left)} ago`, help }];
+    return [
+      {
+        what: left > 0 ? `${what} expires in ${formatTimeSpan(left)}` : `${what} expired ${formatTimeSpan(-left)} ago`,
+        help,
+      },
+    ];
   });
 }
 
-const UNITS = [
+const TIME_UNITS = [
   ["d", 86_400_000],
   ["h", 3_600_000],
   ["min", 60_000],
@@ -390,7 +408,7 @@ const UNITS = [
 ] as const;
 
 /** Formats a duration in the largest unit that yields at least two: "47 h", "3 d". */
-export function span(milliseconds: number): string {
-  const [unit, length] = UNITS.find(([, each]) => milliseconds >= 2 * each) ?? UNITS[UNITS.length - 1];
+export function formatTimeSpan(milliseconds: number): string {
+  const [unit, length] = TIME_UNITS.find(([, each]) => milliseconds >= 2 * each) ?? TIME_UNITS[TIME_UNITS.length - 1];
   return `${Math.floor(milliseconds / length)} ${unit}`;
 }

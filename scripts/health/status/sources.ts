@@ -5,12 +5,12 @@ import type { Connection } from "../../systems/connection";
 import { ConsulClient } from "../../systems/consul/client";
 import { NomadClient } from "../../systems/nomad/client";
 import { VaultClient } from "../../systems/vault";
-import { unleasedWorkers } from "../../systems/legacy/connect";
-import { leaseAccess, leaseCommands } from "../../worker/lease-access";
-import type { PlatformSources } from "./look";
+import { findWorkersWithoutLease } from "../../systems/legacy/connect";
+import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
+import type { PlatformSources } from "./observation";
 
 /** Request timeouts. A healthy service on a tailnet responds sooner, and the operator waits for the slowest one. */
-const BOUNDS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
+const REQUEST_TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
 
 export function platformSources(connection: Connection): PlatformSources {
   const { env } = connection;
@@ -18,21 +18,25 @@ export function platformSources(connection: Connection): PlatformSources {
   return {
     nomad() {
       const endpoint = connection.nomad("reader");
-      return new NomadClient({ ...endpoint, transport: { ...endpoint.transport, ...BOUNDS } });
+      return new NomadClient({ ...endpoint, transport: { ...endpoint.transport, ...REQUEST_TIMEOUTS } });
     },
     consul() {
       const { addresses, token, transport } = connection.consul("anybody");
-      return addresses.map((address) => new ConsulClient(address, { ...transport, ...BOUNDS }, token));
+      return addresses.map((address) => new ConsulClient(address, { ...transport, ...REQUEST_TIMEOUTS }, token));
     },
     // Vault's health needs no token.
     vault:
       vault &&
       (() => {
         const { vaultCa, vaultClient } = connection.credentials();
-        return new VaultClient(vault.operatorAddress ?? vault.address, { ca: vaultCa, ...vaultClient, ...BOUNDS });
+        return new VaultClient(vault.operatorAddress ?? vault.address, {
+          ca: vaultCa,
+          ...vaultClient,
+          ...REQUEST_TIMEOUTS,
+        });
       }),
     lease: () => leaseAccess(connection).sources,
-    unleased: () => unleasedWorkers(connection),
+    unleased: () => findWorkersWithoutLease(connection),
     gateways: env.nodes.map((node) => {
       try {
         const [url] = connection.urls("its gateway", [
@@ -52,6 +56,6 @@ export function platformSources(connection: Connection): PlatformSources {
       consulServers: env.consul.servers.length,
       ...(env.rlServiceNode ? { together: [JOBS.rlService] } : {}),
     },
-    leaseCommands: leaseCommands(env),
+    leaseCommands: leaseCommandHints(env),
   };
 }

@@ -4,41 +4,41 @@ import { CLUSTER_PORTS, JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
 import { backfillAccess } from "../../data/backfill/backfill-access";
 import { readKitStatus, type KitStatus } from "../../keys/kit/status";
-import { ifCredentialed, type Connection, type CommandHints } from "../../systems/connection";
+import { openIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
 import { commandHints } from "../../systems/connect";
 import { adminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
 import { tradingAccess } from "../../trading/access";
 import { readTradingIfHalted } from "../../trading/operations";
 import type { TradingState } from "../../trading/state";
-import { claimProblems, readClaims, type ClaimsSeen } from "./claims";
+import { claimProblems, readClaims, type ObservedClaims } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackup } from "./continuous-backup";
-import { lookAtPlatform, seen } from "./look";
-import { backupAge, certificateEnds, certificateName, feedAges } from "./moments";
+import { observePlatform, tryQuery } from "./observation";
+import { backupAge, readCertificateExpiries, certificateName, feedAges } from "./freshness-and-expiry";
 import {
-  ageProblems,
-  endProblems,
-  jobsOf,
+  stalenessProblems,
+  expiryProblems,
+  assessJobs,
   platformProblems,
-  uncheckedWorkers,
-  type Age,
-  type End,
+  listWorkerCheckGaps,
+  type Freshness,
+  type Expiry,
   type JobStatus,
-  type PlatformSeen,
+  type ObservedPlatform,
   type Problem,
-  type Seen,
+  type QueryResult,
 } from "./report";
 import { platformSources } from "./sources";
 import { haltProblems } from "./trading";
 
-export interface PlatformStatus extends PlatformSeen {
+export interface PlatformStatus extends ObservedPlatform {
   readonly environment: string;
   readonly at: Date;
   readonly jobs: readonly JobStatus[];
-  readonly ages: readonly Age[];
-  readonly ends: readonly End[];
-  readonly claims: ClaimsSeen["claims"];
-  readonly continuousBackup: Seen<ContinuousBackup>;
+  readonly ages: readonly Freshness[];
+  readonly ends: readonly Expiry[];
+  readonly claims: ObservedClaims["claims"];
+  readonly continuousBackup: QueryResult<ContinuousBackup>;
   /** A missing or stale kit is a warning, not a problem: the platform runs without one. */
   readonly kit: KitStatus;
   /**
@@ -54,23 +54,23 @@ export interface PlatformStatus extends PlatformSeen {
 }
 
 /** Collects an environment's status. @throws Error when an environment variable names an unreadable file */
-export async function platformStatus(connection: Connection): Promise<PlatformStatus> {
+export async function collectPlatformStatus(connection: Connection): Promise<PlatformStatus> {
   const { env } = connection;
   const help = commandHints(env);
   const sources = platformSources(connection);
   const [platform, backup, reports, ends, claims, kit, trading] = await Promise.all([
-    lookAtPlatform(sources),
-    seen(async () => [await backupAge(env, sources.nomad(), help)]),
-    seen(() => readBackupReports(sources.nomad())),
-    seen(() => certificateEnds(env, nomadServers(connection), authority(connection))),
+    observePlatform(sources),
+    tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
+    tryQuery(() => readBackupReports(sources.nomad())),
+    tryQuery(() => readCertificateExpiries(env, nomadServers(connection), nomadCaCertificate(connection))),
     readClaims(connection),
     readKitStatus(connection),
     readTradingIfHalted(tradingAccess(connection)),
   ]);
   const continuousBackup =
     "value" in reports ? { value: assessContinuousBackup(env, reports.value, platform, help, new Date()) } : reports;
-  const feeds = await seen(() => feedsOf(connection, platform, help));
-  return assembled(env.name, platform, help, new Date(), {
+  const feeds = await tryQuery(() => readFeedAges(connection, platform, help));
+  return assembleStatus(env.name, platform, help, new Date(), {
     backup,
     continuousBackup,
     kit,
@@ -85,7 +85,11 @@ export async function platformStatus(connection: Connection): Promise<PlatformSt
  * Returns the feeds' ages, but only while Nomad's worker holds the lease. Before that, its Convex is expected to
  * receive no rows.
  */
-async function feedsOf(connection: Connection, { lease }: PlatformSeen, help: CommandHints): Promise<Age[]> {
+async function readFeedAges(
+  connection: Connection,
+  { lease }: ObservedPlatform,
+  help: CommandHints,
+): Promise<Freshness[]> {
   if ("error" in lease || lease.value.owner !== "nomad" || lease.value.verdict !== "held") return [];
   await requireAdminKey(connection);
   return feedAges(connection.env, backfillAccess(connection, "nomad").data, help);
@@ -113,34 +117,34 @@ function nomadServers({ env, urls }: Connection): { readonly node: string; reado
   });
 }
 
-const authority = (connection: Connection): string | undefined =>
-  authorityOf(connection.env) ?? ifCredentialed(() => connection.nomad("reader"))?.transport?.ca;
+const nomadCaCertificate = (connection: Connection): string | undefined =>
+  authorityOf(connection.env) ?? openIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca;
 
-interface Moments extends ClaimsSeen {
-  readonly backup: Seen<readonly Age[]>;
-  readonly continuousBackup: Seen<ContinuousBackup>;
+interface StatusQueryResults extends ObservedClaims {
+  readonly backup: QueryResult<readonly Freshness[]>;
+  readonly continuousBackup: QueryResult<ContinuousBackup>;
   readonly kit: KitStatus;
   readonly trading?: TradingState;
-  readonly feeds: Seen<readonly Age[]>;
-  readonly ends: Seen<readonly End[]>;
+  readonly feeds: QueryResult<readonly Freshness[]>;
+  readonly ends: QueryResult<readonly Expiry[]>;
 }
 
 /** Combines the query results into a status with its problems and unchecked items. Performs no I/O. */
-export function assembled(
+export function assembleStatus(
   environment: string,
-  platform: PlatformSeen,
+  platform: ObservedPlatform,
   help: CommandHints,
   at: Date,
-  { backup, continuousBackup, kit, trading, feeds, ends, claims, ledgerError }: Moments,
+  { backup, continuousBackup, kit, trading, feeds, ends, claims, ledgerError }: StatusQueryResults,
 ): PlatformStatus {
-  const jobs = jobsOf(platform);
-  const known = <T>(of: Seen<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
+  const jobs = assessJobs(platform);
+  const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
   const ages = [...known(backup), ...known(feeds)];
-  const failed = (what: string, of: Seen<unknown>, command: string): Problem[] =>
+  const failed = (what: string, of: QueryResult<unknown>, command: string): Problem[] =>
     "error" in of && !of.unasked ? [{ what: `${what}: ${of.error}`, help: command }] : [];
   // If Nomad is unreachable, report that once instead of for every query that depends on it.
   const nomadAnswers = "value" in platform.nomad;
-  const parts: readonly Seen<unknown>[] = [
+  const parts: readonly QueryResult<unknown>[] = [
     platform.nomad,
     platform.consul,
     ...(platform.vault ? [platform.vault] : []),
@@ -156,7 +160,7 @@ export function assembled(
     .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
   const unasked = [
     ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
-    ...uncheckedWorkers(platform),
+    ...listWorkerCheckGaps(platform),
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
   ];
@@ -180,8 +184,8 @@ export function assembled(
       ...("value" in continuousBackup && continuousBackup.value.problem ? [continuousBackup.value.problem] : []),
       ...failed("the feeds", feeds, help.lease),
       ...failed("certificates", ends, help.deploy),
-      ...ageProblems(ages, at),
-      ...endProblems(known(ends), at),
+      ...stalenessProblems(ages, at),
+      ...expiryProblems(known(ends), at),
     ],
     unasked: [...new Set(unasked)],
     ...(platform.vault && { vaultName: help.vaultName }),

@@ -2,18 +2,29 @@
 import { formatTable, pluralize } from "../../command/format";
 import type { KitStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
-import { alarmOf } from "../../worker/text";
+import { formatLeaseAlarm } from "../../worker/text";
 import { continuousBackupRows, type ContinuousBackup } from "./continuous-backup";
-import { span, type Age, type End, type JobStatus, type PlatformSeen, type Problem, type Seen } from "./report";
+import {
+  formatTimeSpan,
+  type Freshness,
+  type Expiry,
+  type JobStatus,
+  type ObservedPlatform,
+  type Problem,
+  type QueryResult,
+} from "./report";
 
-export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformSeen, vaultName = "Vault"): string[] {
+export function clusterText(
+  { nomad, consul, vault, gateways, lease }: ObservedPlatform,
+  vaultName = "Vault",
+): string[] {
   return [
     "Cluster",
     ...formatTable([
       [
         "Consul",
         "error" in consul
-          ? silence(consul)
+          ? formatQueryError(consul)
           : [
               `leader ${consul.value.leader || "none"}`,
               ...(consul.value.servers?.length
@@ -25,11 +36,13 @@ export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformS
                 : []),
             ].join("; "),
       ],
-      ...(vault ? [[vaultName, "error" in vault ? silence(vault) : vault.value.sealed ? "sealed" : "unsealed"]] : []),
+      ...(vault
+        ? [[vaultName, "error" in vault ? formatQueryError(vault) : vault.value.sealed ? "sealed" : "unsealed"]]
+        : []),
       [
         "Nomad",
         "error" in nomad
-          ? silence(nomad)
+          ? formatQueryError(nomad)
           : `leader ${nomad.value.servers.find(({ leader }) => leader)?.name ?? "none"}; ${nomad.value.servers.map(({ name, alive }) => `${name} ${alive ? "alive" : "not alive"}`).join(", ")}`,
       ],
       [
@@ -49,12 +62,12 @@ export function clusterText({ nomad, consul, vault, gateways, lease }: PlatformS
           ? "unknown"
           : gateways.map(({ node, problem }) => `through ${node}: ${problem ?? "responds"}`).join("; "),
       ],
-      ["worker", "error" in lease ? silence(lease) : workerLine(lease.value)],
+      ["worker", "error" in lease ? formatQueryError(lease) : workerLine(lease.value)],
     ]),
   ];
 }
 
-const silence = ({ error, unasked }: { readonly error: string; readonly unasked?: true }): string =>
+const formatQueryError = ({ error, unasked }: { readonly error: string; readonly unasked?: true }): string =>
   unasked ? "not checked" : error;
 
 export function jobsText(jobs: readonly JobStatus[]): string[] {
@@ -83,12 +96,12 @@ export function jobsText(jobs: readonly JobStatus[]): string[] {
   ];
 }
 
-export function recoveryText(backup: Seen<ContinuousBackup>, kit: KitStatus): string[] {
+export function recoveryText(backup: QueryResult<ContinuousBackup>, kit: KitStatus): string[] {
   return [
     "",
     "Recovery",
     ...formatTable([
-      ...("value" in backup ? continuousBackupRows(backup.value) : [["recoverable", silence(backup)]]),
+      ...("value" in backup ? continuousBackupRows(backup.value) : [["recoverable", formatQueryError(backup)]]),
       ...(kit.fix
         ? [
             ["recovery kit", `Warning: ${kit.text}`],
@@ -99,15 +112,15 @@ export function recoveryText(backup: Seen<ContinuousBackup>, kit: KitStatus): st
   ];
 }
 
-export function momentsText(ages: readonly Age[], ends: readonly End[], now: Date): string[] {
+export function freshnessAndExpiryText(ages: readonly Freshness[], ends: readonly Expiry[], now: Date): string[] {
   const lines = [
     ...ages.map(({ what, since, firstDue, atMost }) => [
       what,
       since
-        ? `${span(Math.max(0, now.getTime() - since.getTime()))} old`
+        ? `${formatTimeSpan(Math.max(0, now.getTime() - since.getTime()))} old`
         : firstDue && now < firstDue
-          ? `none yet; the first is due within ${span(firstDue.getTime() - now.getTime())}`
-          : `none within ${span(atMost.milliseconds)}`,
+          ? `none yet; the first is due within ${formatTimeSpan(firstDue.getTime() - now.getTime())}`
+          : `none within ${formatTimeSpan(atMost.milliseconds)}`,
     ]),
     ...ends.map(({ what, at }) => [what, `expires ${at.toISOString().slice(0, 10)}`]),
   ];
@@ -115,8 +128,8 @@ export function momentsText(ages: readonly Age[], ends: readonly End[], now: Dat
 }
 
 /** Returns the alarm line that heads the output when two workers run, or none does. */
-export function alarmText({ lease }: Pick<PlatformSeen, "lease">): string[] {
-  const alarm = "value" in lease && alarmOf(lease.value);
+export function alarmText({ lease }: Pick<ObservedPlatform, "lease">): string[] {
+  const alarm = "value" in lease && formatLeaseAlarm(lease.value);
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
@@ -136,7 +149,7 @@ function workerLine(status: LeaseStatus): string {
   const unleased =
     verdict === "unleased"
       ? "; the legacy worker runs without it"
-      : verdict === "nobody" && owner === "legacy" && !alarmOf(status)
+      : verdict === "nobody" && owner === "legacy" && !formatLeaseAlarm(status)
         ? "; a legacy worker without the lease would not be detected"
         : "";
   const standsBy =

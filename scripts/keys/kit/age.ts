@@ -5,11 +5,11 @@
 import { ProblemError } from "../../../contracts/problem";
 import { decoded } from "../../../contracts/text-file";
 
-export type Lock = { readonly passphrase: string } | { readonly recipients: readonly string[] };
-export type Key = { readonly passphrase: string } | { readonly identities: readonly string[] };
+export type EncryptionKey = { readonly passphrase: string } | { readonly recipients: readonly string[] };
+export type DecryptionKey = { readonly passphrase: string } | { readonly identities: readonly string[] };
 
-const MAGIC = "age-encryption.org/v1\n";
-const ARMOR = "-----BEGIN AGE ENCRYPTED FILE-----";
+const AGE_HEADER = "age-encryption.org/v1\n";
+const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";
 
 /** Imports the age library lazily, because no other command needs it. */
 const loadAge = () => import("age-encryption");
@@ -35,7 +35,10 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
  * Encrypts data, and returns the ciphertext with a key that decrypts it. For recipients, that key is an extra identity
  * that exists only in memory.
  */
-export async function encrypt(plain: Uint8Array, lock: Lock): Promise<{ sealed: Uint8Array; key: Key }> {
+export async function encrypt(
+  plain: Uint8Array,
+  lock: EncryptionKey,
+): Promise<{ sealed: Uint8Array; key: DecryptionKey }> {
   const age = await loadAge();
   const encrypter = new age.Encrypter();
   if ("passphrase" in lock) {
@@ -57,7 +60,7 @@ export async function encrypt(plain: Uint8Array, lock: Lock): Promise<{ sealed: 
 export async function decrypt(
   file: string,
   content: Buffer,
-  getKey: (passphrase: boolean) => Promise<Key>,
+  getKey: (passphrase: boolean) => Promise<DecryptionKey>,
 ): Promise<Buffer> {
   const age = await loadAge();
   const damaged = (error: unknown): never => {
@@ -68,23 +71,23 @@ export async function decrypt(
     );
   };
   const text = decoded(content).trim();
-  const sealed = text.startsWith(ARMOR)
+  const ciphertext = text.startsWith(ARMOR_HEADER)
     ? await (async () => Buffer.from(age.armor.decode(trimLines(text))))().catch(damaged)
     : content;
-  const head = sealed.toString("latin1", 0, 64);
-  if (!head.startsWith(MAGIC))
+  const head = ciphertext.toString("latin1", 0, 64);
+  if (!head.startsWith(AGE_HEADER))
     throw new ProblemError(
       "kit-not-age",
       { file },
       `${file} is not an age file.\nFix: name the file that gvfx kit create wrote, and copy it in binary mode`,
     );
 
-  const key = await getKey(head.startsWith(`${MAGIC}-> scrypt `));
+  const key = await getKey(head.startsWith(`${AGE_HEADER}-> scrypt `));
   const decrypter = new age.Decrypter();
   if ("passphrase" in key) decrypter.addPassphrase(key.passphrase);
   else for (const identity of key.identities) addIdentity(decrypter, identity);
   try {
-    return Buffer.from(await decrypter.decrypt(new Uint8Array(sealed)));
+    return Buffer.from(await decrypter.decrypt(new Uint8Array(ciphertext)));
   } catch (error) {
     if (!(error as Error).message.startsWith("no identity matched")) return damaged(error);
     const what = "passphrase" in key ? "passphrase" : "identity";

@@ -11,9 +11,9 @@ import { parseJson } from "../../command/json";
 const fieldsSchema = z.record(z.string(), z.string());
 const secretsSchema = z.record(z.string(), fieldsSchema);
 const cutoverSchema = z.object({ keys: fieldsSchema, ledger: z.record(z.string(), fieldsSchema) });
-const VERSION = 1;
+const KIT_FORMAT_VERSION = 1;
 const manifestSchema = z.object({
-  version: z.literal(VERSION),
+  version: z.literal(KIT_FORMAT_VERSION),
   environment: z.string().regex(/^[a-z0-9-]+$/),
   createdAt: z.iso.datetime(),
   revision: z.string().optional(),
@@ -36,16 +36,16 @@ export interface Kit {
   readonly cutover: CutoverRecords;
 }
 
-const entryOf = (path: string): string => (isAbsolute(path) ? `outside${path}` : `files/${path}`);
+const zipEntryName = (path: string): string => (isAbsolute(path) ? `outside${path}` : `files/${path}`);
 
 export function packKit({ files, secrets, cutover, ...manifest }: Kit): Promise<Buffer> {
   const zip = new ZipFile();
   const add = (name: string, content: Buffer): void => zip.addBuffer(content, name, { mode: 0o100600 });
   const addJson = (name: string, value: unknown): void => add(name, Buffer.from(`${JSON.stringify(value, null, 2)}\n`));
-  addJson("manifest.json", { version: VERSION, ...manifest, files: [...files.keys()] });
+  addJson("manifest.json", { version: KIT_FORMAT_VERSION, ...manifest, files: [...files.keys()] });
   addJson("secrets.json", secrets);
   addJson("cutover.json", cutover);
-  for (const [path, content] of files) add(entryOf(path), content);
+  for (const [path, content] of files) add(zipEntryName(path), content);
   zip.end();
   return buffer(zip.outputStream);
 }
@@ -72,13 +72,14 @@ export async function unpackKit(file: string, archive: Buffer): Promise<Kit> {
   };
 
   const { version } = readJson("manifest.json", z.object({ version: z.number() }));
-  if (version > VERSION) throw invalid(`its format is version ${version}`, "check out the release that created it");
+  if (version > KIT_FORMAT_VERSION)
+    throw invalid(`its format is version ${version}`, "check out the release that created it");
   const { version: _version, files, ...manifest } = readJson("manifest.json", manifestSchema);
   const unsafe = files.find((path) => !isSafePath(path));
   if (unsafe !== undefined) throw invalid(`it names the path ${JSON.stringify(unsafe)}`);
   return {
     ...manifest,
-    files: new Map(files.map((path) => [path, read(entryOf(path))])),
+    files: new Map(files.map((path) => [path, read(zipEntryName(path))])),
     secrets: readJson("secrets.json", secretsSchema),
     cutover: readJson("cutover.json", cutoverSchema),
   };

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import password from "@inquirer/password";
 import { Command, Option } from "commander";
 import { quoted } from "../../../contracts/shell";
-import { mustBeRoot } from "../../../environments/place";
+import { rejectCheckoutSubdirectory } from "../../../environments/source-root";
 import type { Environment } from "../../../environments/schema";
 import { Interrupted, UserError } from "../../command/errors";
 import { errorMessage } from "../../command/format";
@@ -14,8 +14,8 @@ import type { CommandIo } from "../../command/io";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { openStoredClaims } from "../../procedure/open-claims";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
-import { GivenValues, nameOfFile, type GivenDependencies } from "../secrets/given";
-import { checkRecipients, decrypt, parseIdentities, type Lock } from "./age";
+import { SecretValueSource, inputDisplayName, type ValueSourceDependencies } from "../secrets/value-source";
+import { checkRecipients, decrypt, parseIdentities, type EncryptionKey } from "./age";
 import { unpackKit, type Kit } from "./archive";
 import type { OnConflict } from "./conflict";
 import { collectKit, listUncommitted, readRevision, requireNewFile, writeKit } from "./create";
@@ -24,7 +24,7 @@ import { restoreFiles } from "./restore-files";
 import { restoreSecrets } from "./secrets";
 import { recordKit } from "./status";
 
-export interface KitDependencies extends CommandIo, Pick<GivenDependencies, "prompt" | "readInput"> {
+export interface KitDependencies extends CommandIo, Pick<ValueSourceDependencies, "prompt" | "readInput"> {
   /** Whether output goes to a terminal, where `kit keys` refuses to print secrets. @default process.stdout.isTTY */
   readonly terminal?: boolean;
 }
@@ -39,11 +39,11 @@ interface RestoreFlags extends OpenFlags {
   readonly overwrite?: boolean;
 }
 
-const PASSPHRASE = "GVFX_KIT_PASSPHRASE";
+const PASSPHRASE_VARIABLE = "GVFX_KIT_PASSPHRASE";
 /** Minimum passphrase length, because a stolen kit can be brute-forced offline. */
-const SHORTEST_PASSPHRASE = 12;
+const MIN_PASSPHRASE_LENGTH = 12;
 /** Secrets that `data restore` and `data backups` also accept as environment variables of the same name. */
-const RESTORE_KEYS = [
+const DATA_RESTORE_SECRETS = [
   "BACKUP_KEY",
   "BACKUP_S3_KEY_ID",
   "BACKUP_S3_SECRET_KEY",
@@ -53,24 +53,24 @@ const RESTORE_KEYS = [
 
 export function kitCommand(environment: () => Environment, io: KitDependencies = {}): Command {
   const { variables = process.env, terminal = process.stdout.isTTY } = io;
-  const given = new GivenValues({ prompt: process.stdin.isTTY ? promptOnStderr : undefined, ...io }, variables);
+  const given = new SecretValueSource({ prompt: process.stdin.isTTY ? promptOnStderr : undefined, ...io }, variables);
   const run = createActionFactory(environment, io);
   const identityOption = (): Option =>
     new Option("--identity <file>", "the private key of a recipient, as age-keygen wrote it; - is standard input");
 
   async function askPassphrase(question: string): Promise<string> {
-    if (variables[PASSPHRASE]) return variables[PASSPHRASE];
+    if (variables[PASSPHRASE_VARIABLE]) return variables[PASSPHRASE_VARIABLE];
     if (given.prompt) return given.prompt(question);
-    throw new UserError(`there is no terminal to prompt for the passphrase.\nFix: set ${PASSPHRASE}`);
+    throw new UserError(`there is no terminal to prompt for the passphrase.\nFix: set ${PASSPHRASE_VARIABLE}`);
   }
 
-  async function chooseLock(recipients: readonly string[]): Promise<Lock> {
+  async function chooseEncryptionKey(recipients: readonly string[]): Promise<EncryptionKey> {
     await checkRecipients(recipients);
     if (recipients.length > 0) return { recipients };
     const passphrase = await askPassphrase("Passphrase of the new kit:");
-    if (passphrase.trim().length < SHORTEST_PASSPHRASE)
+    if (passphrase.trim().length < MIN_PASSPHRASE_LENGTH)
       throw new UserError(
-        `the passphrase is shorter than ${SHORTEST_PASSPHRASE} characters, and protects every secret.\nFix: use six random words, or --recipient`,
+        `the passphrase is shorter than ${MIN_PASSPHRASE_LENGTH} characters, and protects every secret.\nFix: use six random words, or --recipient`,
       );
     if (passphrase !== (await askPassphrase("Repeat it:")))
       throw new UserError("the passphrases differ, so no kit was written.\nFix: repeat the command");
@@ -82,8 +82,8 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
       if (byPassphrase) return { passphrase: await askPassphrase("Passphrase of the kit:") };
       if (identity === undefined)
         throw new UserError(`${file} is encrypted to a recipient's key.\nFix: add --identity KEY_FILE`);
-      const text = given.textOf(identity);
-      return { identities: parseIdentities(nameOfFile(identity), text) };
+      const text = given.readText(identity);
+      return { identities: parseIdentities(inputDisplayName(identity), text) };
     });
     return unpackKit(file, archive);
   }
@@ -92,7 +92,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     .description("create or restore the encrypted recovery kit: states, secrets and backup keys")
     .addHelpText(
       "after",
-      `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE}. See docs/guides/recovery-kit.md.`,
+      `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE_VARIABLE}. See docs/guides/recovery-kit.md.`,
     );
 
   command
@@ -111,12 +111,12 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     .action(
       run(async ({ env, connection, write, logError, now }, file: string, flags: { recipient?: string[] }) => {
         requireNewFile(file);
-        const lock = await chooseLock(flags.recipient ?? []);
+        const lock = await chooseEncryptionKey(flags.recipient ?? []);
         const claim = () => openStoredClaims(connection, logError).take("kit");
         const kit = await withLocks({ claim }, () => collectKit(connection, now()));
         await writeKit(file, kit, lock);
         recordKit(kit);
-        write(formatCreated(env, file, kit));
+        write(formatKitSummary(env, file, kit));
         const uncommitted = await listUncommitted(kit);
         if (uncommitted.length > 0)
           logError(`in neither the kit nor its revision: ${uncommitted.join(", ")}.\nFix: commit and push them`);
@@ -141,7 +141,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
         const kit = await openKit(file, flags);
         context.write(`${file}: the kit of "${kit.environment}", created ${kit.createdAt}`);
         if (flags.secrets) return restoreToCluster(context, kit, onConflict);
-        mustBeRoot();
+        rejectCheckoutSubdirectory();
         context.write(restoreFiles(kit, onConflict, environment, context.now()).join("\n"));
         recordKit(kit);
         if (kit.revision && kit.revision !== (await readRevision()))
@@ -163,7 +163,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
             `this would show secrets on the terminal.\nFix: run it inside eval "$(…)", with npm's --silent`,
           );
         const fields = Object.values((await openKit(file, flags)).secrets).flatMap((path) => Object.entries(path));
-        const keys = fields.filter(([field]) => RESTORE_KEYS.includes(field));
+        const keys = fields.filter(([field]) => DATA_RESTORE_SECRETS.includes(field));
         write(keys.map(([field, value]) => `export ${field}=${quoted(value)}`).join("\n"));
       }),
     );
@@ -191,7 +191,7 @@ async function restoreToCluster(
   for (const line of lines) write(line);
 }
 
-function formatCreated({ backend }: Environment, file: string, { files, secrets, revision }: Kit): string {
+function formatKitSummary({ backend }: Environment, file: string, { files, secrets, revision }: Kit): string {
   const count = Object.values(secrets).flatMap((fields) => Object.keys(fields)).length;
   return [
     `${file} is written and was read back. It holds:`,

@@ -4,10 +4,10 @@ import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
 import { run } from "../../systems/run";
-import { decrypt, encrypt, type Lock } from "./age";
+import { decrypt, encrypt, type EncryptionKey } from "./age";
 import { packKit, unpackKit, type Kit } from "./archive";
 import { readCutover } from "./cutover";
 import { listStateFiles, parseState, readKitFiles } from "./files";
@@ -32,15 +32,15 @@ export async function collectKit(connection: Connection, now: Date): Promise<Kit
   const files = readCompleteFiles(env);
   const { secrets, lacking } = await readSecrets(env, connection.secrets("read every secret"));
   if (lacking.length > 0)
-    throw incomplete(
+    throw incompleteKitError(
       `the secret store lacks ${lacking.join(", ")}`,
-      `see ${gvfxFor(env.name)} secrets check. If the store was lost: docs/runbooks/secret-store-lost.md`,
+      `see ${gvfxInvocation(env.name)} secrets check. If the store was lost: docs/runbooks/secret-store-lost.md`,
     );
   const cutover = await readCutover(connection);
   const revision = await readRevision();
   // Terraform or cdktf run directly take no claim, so they may have changed the files meanwhile.
   if (!isDeepStrictEqual(files, readCompleteFiles(env)))
-    throw incomplete("the files changed while it was collected", "wait for the deploy, and repeat the command");
+    throw incompleteKitError("the files changed while it was collected", "wait for the deploy, and repeat the command");
   return {
     environment: env.name,
     createdAt: now.toISOString(),
@@ -55,40 +55,43 @@ function readCompleteFiles(env: Environment): Map<string, Buffer> {
   const states = listStateFiles(env);
   const lock = states.map((state) => join(dirname(state), `.${basename(state)}.lock.info`)).find(existsSync);
   if (lock)
-    throw incomplete(
+    throw incompleteKitError(
       "Terraform has locked a state",
       `wait for it. If no Terraform runs: deploy again, or remove ${lock}`,
     );
   const files = readKitFiles(env);
   if (states.length > 0 && !files.has(states[0]))
-    throw incomplete(`${states[0]} is missing or empty`, "create the kit on the machine that deployed the platform");
+    throw incompleteKitError(
+      `${states[0]} is missing or empty`,
+      "create the kit on the machine that deployed the platform",
+    );
   const damaged = states.find((state) => files.has(state) && !parseState(files.get(state)!));
-  if (damaged) throw incomplete(`${damaged} is not a Terraform state`, `restore it from ${damaged}.backup`);
+  if (damaged) throw incompleteKitError(`${damaged} is not a Terraform state`, `restore it from ${damaged}.backup`);
   return files;
 }
 
-function incomplete(why: string, fix: string): UserError {
+function incompleteKitError(why: string, fix: string): UserError {
   return new UserError(`no kit was written, because it would be incomplete: ${why}.\nFix: ${fix}`, { problems: [why] });
 }
 
 /** Runs git and returns its output, or an empty string if it fails, as it does outside a repository. */
-const askGit = (...args: string[]): Promise<string> =>
+const readGitOutput = (...args: string[]): Promise<string> =>
   run("git", args).then(
     ({ output }) => output.trimEnd(),
     () => "",
   );
 
-export const readRevision = (): Promise<string> => askGit("rev-parse", "HEAD");
+export const readRevision = (): Promise<string> => readGitOutput("rev-parse", "HEAD");
 
 /** Lists the modified files and untracked TypeScript files that are in neither the kit nor its git revision. */
 export async function listUncommitted({ files }: Kit): Promise<string[]> {
-  const changed = await askGit("ls-files", "-z", "--others", "--exclude-standard", "--", "*.ts");
-  const edited = await askGit("diff", "-z", "--name-only", "--relative", "HEAD");
+  const changed = await readGitOutput("ls-files", "-z", "--others", "--exclude-standard", "--", "*.ts");
+  const edited = await readGitOutput("diff", "-z", "--name-only", "--relative", "HEAD");
   return `${changed}\0${edited}`.split("\0").filter((path) => path !== "" && !files.has(path));
 }
 
 /** Encrypts and writes a kit. The file gets its final name only after it has been read back, decrypted and compared. */
-export async function writeKit(file: string, kit: Kit, lock: Lock): Promise<void> {
+export async function writeKit(file: string, kit: Kit, lock: EncryptionKey): Promise<void> {
   const { sealed, key } = await encrypt(await packKit(kit), lock);
   const temporary = `${file}.${process.pid}.tmp`;
   try {

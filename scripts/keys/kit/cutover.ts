@@ -16,7 +16,7 @@ function openConsul(connection: Connection): ConsulCluster {
   return new ConsulCluster(addresses, token, transport);
 }
 
-function listKeys({ env }: Connection): string[] {
+function listCutoverKeys({ env }: Connection): string[] {
   const { workerOwner, traffic, sections, evidence } = kvPaths(env.nomad.namespace);
   const gates = EVIDENCE_GATES.flatMap((gate) => [`${evidence}/${gate}`, `${evidence}/${gate}.record`]);
   return [workerOwner, traffic, sections, ...gates];
@@ -35,7 +35,7 @@ async function readLedger(connection: Connection): Promise<CutoverRecords["ledge
 export async function readCutover(connection: Connection): Promise<CutoverRecords> {
   const consul = openConsul(connection);
   const keys: Record<string, string> = {};
-  for (const key of listKeys(connection)) {
+  for (const key of listCutoverKeys(connection)) {
     const entry = await consul.read(key);
     if (entry) keys[key] = entry.value;
   }
@@ -50,7 +50,7 @@ export async function restoreCutover(connection: Connection, { keys, ledger }: C
   const { workerOwner } = kvPaths(connection.env.nomad.namespace);
   const consul = openConsul(connection);
   const lines: string[] = [];
-  for (const key of listKeys(connection).filter((known) => Object.hasOwn(keys, known))) {
+  for (const key of listCutoverKeys(connection).filter((known) => Object.hasOwn(keys, known))) {
     // No worker may start before the operator has restored the data, and checked that no other worker runs.
     const value = key === workerOwner ? "nobody" : keys[key];
     if (await consul.write(key, value, undefined))

@@ -6,10 +6,10 @@ import { join, relative, resolve } from "node:path";
 import { z } from "zod";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { decoded } from "../../../contracts/text-file";
-import { fileOf } from "../../../environments/load";
+import { environmentFilePath } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
-import { lockFileOf } from "../../systems/image-lock";
+import { imageLockPath } from "../../systems/image-lock";
 
 const stateSchema = z.object({
   lineage: z.string(),
@@ -43,7 +43,7 @@ export function listKitPaths(env: Environment): string[] {
   const { name, nomad } = env;
   const moves = join(".gvfx", name, "data", "move");
   const journals = (existsSync(moves) ? readdirSync(moves) : []).map((id) => join(moves, id, "journal.jsonl"));
-  const settings = [fileOf(name), nomad.authorityFile, nomad.rotationFile, lockFileOf(env)];
+  const settings = [environmentFilePath(name), nomad.authorityFile, nomad.rotationFile, imageLockPath(env)];
   return [
     ...listStateFiles(env),
     ...[...settings, join(".gvfx", name, "perf-baseline.json"), ...journals].map(toKitPath),

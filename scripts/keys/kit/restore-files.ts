@@ -15,7 +15,7 @@ import { isEmptyState, isStateFile, listKitPaths, parseState } from "./files";
  * @returns one status line per file
  */
 export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () => Environment, now: Date): string[] {
-  const files = [...kit.files].map(([path, content]) => ({ path, content, found: compare(path, content) }));
+  const files = [...kit.files].map(([path, content]) => ({ path, content, found: compareWithDisk(path, content) }));
   const conflicts = files.flatMap(({ path, found }) => (typeof found === "object" ? `${path}: ${found.differs}` : []));
   if (conflicts.length > 0 && onConflict === "refuse") throw conflictError(conflicts);
 
@@ -25,7 +25,7 @@ export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () =
   return files.map(({ path, content, found }) => {
     if (found === "same") return `unchanged  ${path}`;
     if (found !== "absent" && onConflict === "keep") return `kept       ${path}: ${found.differs}`;
-    if (isAbsolute(path)) requireNamedPath(path, environment);
+    if (isAbsolute(path)) requirePathInEnvironment(path, environment);
     if (found === "absent") {
       replaceFile(path, content, { secret: true });
       return `written    ${path}`;
@@ -38,7 +38,7 @@ export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () =
   });
 }
 
-function compare(path: string, content: Buffer): "absent" | "same" | { readonly differs: string } {
+function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { readonly differs: string } {
   if (!existsSync(path)) return "absent";
   const present = readFileSync(path);
   if (isStateFile(path) && isEmptyState(present)) return "absent";
@@ -52,7 +52,7 @@ function compare(path: string, content: Buffer): "absent" | "same" | { readonly 
   return { differs: `${age} than the kit's, serial ${here.serial} against ${kept.serial}` };
 }
 
-function requireNamedPath(path: string, environment: () => Environment): void {
+function requirePathInEnvironment(path: string, environment: () => Environment): void {
   let why = "the environment does not name it";
   try {
     if (listKitPaths(environment()).includes(path)) return;

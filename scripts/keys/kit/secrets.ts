@@ -3,16 +3,16 @@ import { ProblemError } from "../../../contracts/problem";
 import { SECRETS } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { secretLocation, type SecretStore } from "../../systems/secret-store";
-import { needsOf, stateOf } from "../secrets/state";
+import { missingSecretsByJob, computeSecretsState } from "../secrets/state";
 import type { KitSecrets } from "./archive";
 import { conflictError, type OnConflict } from "./conflict";
 
-const PATHS = [...new Set(SECRETS.map(({ path }) => path))].sort();
+const SECRET_PATHS = [...new Set(SECRETS.map(({ path }) => path))].sort();
 
-const readStored = async (store: SecretStore) =>
-  new Map(await Promise.all(PATHS.map(async (path) => [path, await store.read(path)] as const)));
+const readAllSecretPaths = async (store: SecretStore) =>
+  new Map(await Promise.all(SECRET_PATHS.map(async (path) => [path, await store.read(path)] as const)));
 
 /**
  * Reads every field of every secret path, including fields outside the catalog, such as former backup keys.
@@ -23,9 +23,9 @@ export async function readSecrets(
   env: Environment,
   store: SecretStore,
 ): Promise<{ readonly secrets: KitSecrets; readonly lacking: readonly string[] }> {
-  const stored = await readStored(store);
-  const state = stateOf(env, stored);
-  const needed = needsOf(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
+  const stored = await readAllSecretPaths(store);
+  const state = computeSecretsState(env, stored);
+  const needed = missingSecretsByJob(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
   const missing = needed.flatMap(({ secret, state: found }) => (found === "missing" ? secret.field : []));
   return {
     secrets: Object.fromEntries([...stored].flatMap(([path, at]) => (at && !at.deleted ? [[path, at.fields]] : []))),
@@ -43,13 +43,13 @@ export async function restoreSecrets(
   secrets: KitSecrets,
   onConflict: OnConflict,
 ): Promise<string[]> {
-  const unknown = Object.keys(secrets).filter((path) => !PATHS.includes(path));
+  const unknown = Object.keys(secrets).filter((path) => !SECRET_PATHS.includes(path));
   if (unknown.length > 0)
     throw new UserError(
       `the kit has secrets in ${unknown.join(", ")}, which this release does not know. Nothing was written.\n` +
         `Fix: check out the revision that created the kit`,
     );
-  const stored = await readStored(store);
+  const stored = await readAllSecretPaths(store);
   const plans = Object.entries(secrets).map(([path, fields]) => {
     const before = stored.get(path);
     const changed = Object.keys(fields).filter((field) => before?.fields[field] !== fields[field]);
@@ -81,7 +81,7 @@ export async function restoreSecrets(
         ? [`kept, although the kit has other values: ${different.join(", ")}`]
         : [
             `replaced, with the former values in the store's history: ${different.join(", ")}`,
-            `Running jobs keep their values until: ${gvfxFor(env.name)} secrets restart <job>`,
+            `Running jobs keep their values until: ${gvfxInvocation(env.name)} secrets restart <job>`,
           ]),
   ];
 }

@@ -10,7 +10,7 @@ import { readText } from "../../../contracts/text-file";
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import type { Environment } from "../../../environments/schema";
 import { errorMessage } from "../../command/format";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import type { Connection } from "../../systems/connection";
 import { replaceFile } from "../../systems/replace-file";
@@ -93,7 +93,8 @@ export function recordKit({ environment, createdAt, files, secrets, cutover }: K
   replaceFile(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`, { secret: true });
 }
 
-export const createKitCommand = ({ name }: Pick<Environment, "name">): string => `${gvfxFor(name)} kit create FILE`;
+export const createKitCommand = ({ name }: Pick<Environment, "name">): string =>
+  `${gvfxInvocation(name)} kit create FILE`;
 
 /**
  * Compares the recorded kit with the current files, secrets and ledger. Never throws: unreadable items are reported as

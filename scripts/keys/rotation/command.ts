@@ -12,32 +12,39 @@ import { claimForDeploy, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { Terraform, type Deployer } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
-import { leaseAccess, leaseCommands } from "../../worker/lease-access";
+import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
-import { authorityIsStale, followAuthority, rotationFile, writeCaFile } from "./files";
-import { planManagementToken, type ManagementWorld } from "./management-token";
-import { managementWorld } from "./management-world";
-import { nameOf, planSharedKeys, type RotationFile } from "./shared-keys";
-import { HOLDER_NAMES, planCertificates, planTokens, type HolderName } from "./tokens";
+import { isCaFileStale, syncCaFile, rotationFile, writeCaFile } from "./files";
+import { planManagementTokenRotation, type AclBootstrapClient } from "./management-token";
+import { createAclBootstrapClient } from "./acl-bootstrap";
+import { sharedKeyCliName, planSharedKeyRotation, type RotationFile } from "./shared-keys";
+import { TOKEN_HOLDER_NAMES, planCertificateRotation, planTokenRotation, type TokenHolderName } from "./tokens";
 import { approveNodeLogins } from "../../systems/machines";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
-const SHARED = Object.fromEntries(SHARED_KEYS.map((key) => [nameOf(key), key])) as Readonly<Record<string, SharedKey>>;
-const WHAT = ["certificates", ...Object.keys(SHARED), "management-token", ...HOLDER_NAMES] as const;
+const SHARED_KEYS_BY_NAME = Object.fromEntries(SHARED_KEYS.map((key) => [sharedKeyCliName(key), key])) as Readonly<
+  Record<string, SharedKey>
+>;
+const ROTATION_TARGETS = [
+  "certificates",
+  ...Object.keys(SHARED_KEYS_BY_NAME),
+  "management-token",
+  ...TOKEN_HOLDER_NAMES,
+] as const;
 
 export interface RotationDependencies extends CommandIo {
   readonly deployer?: (env: Environment) => Deployer;
   readonly file?: (env: Environment) => RotationFile;
-  readonly management?: (connection: Connection, deployer: Deployer) => ManagementWorld;
+  readonly management?: (connection: Connection, deployer: Deployer) => AclBootstrapClient;
   /** Updates the CA file with the deployed CA certificate. Returns whether the file changed. */
-  readonly followAuthority?: (env: Environment, deployer: Deployer) => Promise<boolean>;
+  readonly syncCaFile?: (env: Environment, deployer: Deployer) => Promise<boolean>;
   /** Returns whether the CA file exists and differs from foundation's CA certificate. */
-  readonly authorityIsStale?: (env: Environment, deployer: Deployer) => Promise<boolean>;
+  readonly isCaFileStale?: (env: Environment, deployer: Deployer) => Promise<boolean>;
   /** Returns whether the legacy worker holds the worker lease. */
   readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
 }
 
-interface Flags {
+interface RotateFlags {
   readonly writeOnly: boolean;
   readonly confirm?: string;
   readonly yes: boolean;
@@ -47,18 +54,18 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
   const {
     file = rotationFile,
     deployer: deployerFor = (env) => new Terraform(env),
-    management = managementWorld,
-    authorityIsStale: stale = authorityIsStale,
-    followAuthority: follow = followAuthority,
-    legacyHolds = holdsLease,
+    management = createAclBootstrapClient,
+    isCaFileStale: stale = isCaFileStale,
+    syncCaFile: follow = syncCaFile,
+    legacyHolds = isLeaseHeldByLegacy,
   } = io;
-  const deployed = async (env: Environment, deployer: Deployer, tell: (line: string) => void): Promise<void> => {
-    if (await follow(env, deployer)) tell(`${env.nomad.authorityFile}: updated`);
+  const deployed = async (env: Environment, deployer: Deployer, log: (line: string) => void): Promise<void> => {
+    if (await follow(env, deployer)) log(`${env.nomad.authorityFile}: updated`);
   };
 
   return declareExitCodes(new Command("rotate"), { onError: EXIT.failed })
     .description("rotate cluster keys, certificates or tokens; without an argument, show their generations")
-    .addArgument(new Argument("[what...]", "what to rotate").choices(WHAT))
+    .addArgument(new Argument("[what...]", "what to rotate").choices(ROTATION_TARGETS))
     .option(
       "--write-only",
       "authority and gossip-key: write the next of the three steps to the rotation file, for a pull request to deploy",
@@ -66,19 +73,19 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     )
     .option("--confirm <environment>", "environment name; required outside a lab, because agents are restarted")
     .addOption(yesOption())
-    .addHelpText("after", HELP)
+    .addHelpText("after", ROTATE_HELP)
     .action(
       createActionFactory(
         environment,
         io,
-      )(async (task, what: readonly string[], { writeOnly, confirm, yes }: Flags) => {
+      )(async (task, what: readonly string[], { writeOnly, confirm, yes }: RotateFlags) => {
         const { env, connection, write, logError: say } = task;
         const rotations = file(env);
-        if (what.length === 0) return write(statusText(rotations));
-        const shared = what.flatMap((name) => SHARED[name] ?? []);
+        if (what.length === 0) return write(formatRotationStatus(rotations));
+        const shared = what.flatMap((name) => SHARED_KEYS_BY_NAME[name] ?? []);
         if (writeOnly && shared.length < what.length)
           throw new Error(
-            `--write-only is for ${Object.keys(SHARED).join(" and ")}, which are rotated in steps; this command rotates the others in a single deploy`,
+            `--write-only is for ${Object.keys(SHARED_KEYS_BY_NAME).join(" and ")}, which are rotated in steps; this command rotates the others in a single deploy`,
           );
         if (!writeOnly)
           requireConfirmation(
@@ -100,11 +107,11 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
               : () => claimForDeploy({ ...task, yes }, ["foundation", "cutover"], () => claimToken),
             steps: [
               () => (keys.length > 0 ? planKeys() : []),
-              () => (what.includes("certificates") ? planCertificates(options) : []),
+              () => (what.includes("certificates") ? planCertificateRotation(options) : []),
               // Rotate these before the management token, which is needed to replace the cutover stack's tokens.
               () =>
                 holders.length > 0
-                  ? planTokens(holders, {
+                  ? planTokenRotation(holders, {
                       ...options,
                       legacyHolds: () => legacyHolds(connection),
                       onOperatorToken: (token) => (claimToken = token),
@@ -112,7 +119,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
                   : [],
               () =>
                 what.includes("management-token")
-                  ? planManagementToken({ ...options, world: management(connection, deployer) })
+                  ? planManagementTokenRotation({ ...options, world: management(connection, deployer) })
                   : [],
             ],
             interruptMessage: "interrupted between two steps; run the same command to resume",
@@ -139,7 +146,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             ? `commit ${files}; deploy foundation; ${deployer.gvfx} authority, where its file is in use; and repeat this command`
             : `done; commit ${files}. Replace any other copy of the CA certificate (NOMAD_CACERT) with the output of: ${deployer.commandIn("foundation")} output -raw nomad-ca`;
           return [
-            () => planSharedKeys(keys, { ...options, writeOnly, deployed: () => deployed(env, deployer, say) }),
+            () => planSharedKeyRotation(keys, { ...options, writeOnly, deployed: () => deployed(env, deployer, say) }),
             { title: "name the files to commit", uninterruptible: true, run: async () => say(advice) },
           ];
         }
@@ -147,9 +154,9 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     );
 }
 
-async function holdsLease(connection: Connection): Promise<boolean> {
+async function isLeaseHeldByLegacy(connection: Connection): Promise<boolean> {
   const seen = await readLease(leaseAccess(connection).sources);
-  return assessLease(seen, leaseCommands(connection.env)).holder?.side === "legacy";
+  return assessLease(seen, leaseCommandHints(connection.env)).holder?.side === "legacy";
 }
 
 /**
@@ -175,24 +182,24 @@ export function authorityCommand(environment: () => Environment, io: RotationDep
     );
 }
 
-function isHolder(name: string): name is HolderName {
-  return (HOLDER_NAMES as readonly string[]).includes(name);
+function isHolder(name: string): name is TokenHolderName {
+  return (TOKEN_HOLDER_NAMES as readonly string[]).includes(name);
 }
 
-function statusText(file: RotationFile): string {
+function formatRotationStatus(file: RotationFile): string {
   const rotation = file.read();
   return [
     ...SHARED_KEYS.map((key) => {
       const { accepted, used } = rotation[key];
       const step = stepOf(rotation[key]);
-      return `${nameOf(key).padEnd(16)} generation ${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${nameOf(key)}`}`;
+      return `${sharedKeyCliName(key).padEnd(16)} generation ${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${sharedKeyCliName(key)}`}`;
     }),
     `${"management-token".padEnd(16)} generation ${rotation.managementToken}`,
     `recorded in ${file.path}; for certificate expiry dates: gvfx doctor`,
   ].join("\n");
 }
 
-const HELP = `
+const ROTATE_HELP = `
 certificates      every node's key and certificate; a deploy also renews certificates before they expire
 authority         Nomad's CA, in three deploys during which both the old and the new CA are trusted
 gossip-key        Nomad's gossip key, likewise; "authority gossip-key" rotates both in the same three deploys

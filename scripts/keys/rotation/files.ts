@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { FIRST_GENERATIONS, parseRotation, pemOf } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { replaceFile } from "../../systems/replace-file";
 import type { Deployer } from "../../systems/terraform/terraform";
 import type { RotationFile } from "./shared-keys";
@@ -26,7 +26,7 @@ export async function writeCaFile(
   const pem = (await deployer.outputs("foundation"))["nomad-ca"];
   if (pem === undefined)
     throw new Error(
-      `foundation has no output nomad-ca, so nothing was written. Deploy it first: ${gvfxFor(name)} deploy foundation`,
+      `foundation has no output nomad-ca, so nothing was written. Deploy it first: ${gvfxInvocation(name)} deploy foundation`,
     );
   if (existsSync(authorityFile) && pemOf(readText(authorityFile)) === pemOf(pem)) return false;
   replaceFile(authorityFile, pem);
@@ -34,7 +34,7 @@ export async function writeCaFile(
 }
 
 /** Returns whether the CA file exists and differs from the deployed CA certificate. */
-export async function authorityIsStale(
+export async function isCaFileStale(
   { nomad: { authorityFile } }: Environment,
   deployer: Pick<Deployer, "outputs">,
 ): Promise<boolean> {
@@ -46,6 +46,6 @@ export async function authorityIsStale(
  * Updates the CA file with the deployed certificate, if the environment uses that file. A rotation calls this after
  * each deploy.
  */
-export async function followAuthority(env: Environment, deployer: Pick<Deployer, "outputs">): Promise<boolean> {
+export async function syncCaFile(env: Environment, deployer: Pick<Deployer, "outputs">): Promise<boolean> {
   return existsSync(env.nomad.authorityFile) && (await writeCaFile(env, deployer));
 }

@@ -9,9 +9,9 @@ import type { Deployer } from "../../systems/terraform/terraform";
 import { requireDeployed, type RotationFile } from "./shared-keys";
 
 /** The cluster operations needed to install a new Nomad management token. */
-export interface ManagementWorld {
+export interface AclBootstrapClient {
   /** Returns whether Nomad accepts the token as a management token. */
-  manages(token: string): Promise<boolean>;
+  isManagementToken(token: string): Promise<boolean>;
   /** Returns the ACL bootstrap reset index, which `nomad acl bootstrap` reports in its error. */
   resetIndex(): Promise<number>;
   /**
@@ -21,22 +21,27 @@ export interface ManagementWorld {
   open(index: number, token: string): Promise<void>;
   close(): Promise<void>;
   /** Deletes every bootstrap management token except the given one. Returns the number deleted. */
-  removeOthers(token: string): Promise<number>;
+  deleteOtherTokens(token: string): Promise<number>;
 }
 
-export interface ManagementOptions {
+export interface ManagementTokenOptions {
   readonly deployer: Deployer;
   readonly file: RotationFile;
-  readonly world: ManagementWorld;
+  readonly world: AclBootstrapClient;
   readonly say: (line: string) => void;
 }
 
-const OUTPUT = "management-token";
+const TOKEN_OUTPUT_NAME = "management-token";
 
 /** Returns the steps that rotate Nomad's management token. @throws Error if foundation is not deployed */
-export async function planManagementToken({ deployer, file, world, say }: ManagementOptions): Promise<Steps> {
+export async function planManagementTokenRotation({
+  deployer,
+  file,
+  world,
+  say,
+}: ManagementTokenOptions): Promise<Steps> {
   await deployer.synthesize();
-  const before = (await deployer.outputs("foundation"))[OUTPUT];
+  const before = (await deployer.outputs("foundation"))[TOKEN_OUTPUT_NAME];
   if (before === undefined)
     throw new Error(
       `foundation has no management token, so nothing was done. Deploy it first: ${deployer.gvfx} deploy foundation`,
@@ -57,7 +62,7 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
   }
 
   async function bootstrap(): Promise<void> {
-    if (!(await world.manages(before))) return;
+    if (!(await world.isManagementToken(before))) return;
     // Remove any reset file that a killed run left. With it in place, querying the reset index would bootstrap the
     // ACLs.
     await world.close();
@@ -65,7 +70,7 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
     try {
       // Apply only these targets: while the new secret is unknown, a full plan would query Nomad without a token.
       await deployer.apply("foundation", {
-        targets: [...currentSecret(deployer), ...deployer.addresses("foundation", /\/acl\/bootstrap$/)],
+        targets: [...currentSecretAddresses(deployer), ...deployer.addresses("foundation", /\/acl\/bootstrap$/)],
       });
     } finally {
       await world.close();
@@ -75,21 +80,21 @@ export async function planManagementToken({ deployer, file, world, say }: Manage
 
   async function revokeOld(): Promise<void> {
     await deployer.apply("foundation");
-    const after = (await deployer.outputs("foundation"))[OUTPUT];
-    const removed = await world.removeOthers(after);
-    if (after !== before && (await world.manages(before)))
+    const after = (await deployer.outputs("foundation"))[TOKEN_OUTPUT_NAME];
+    const removed = await world.deleteOtherTokens(after);
+    if (after !== before && (await world.isManagementToken(before)))
       throw new Error(
         "the new management token works, but so does the old one, which the platform did not create: delete it manually (nomad acl token list; nomad acl token delete <accessor>)",
       );
     say(
       `${removed} old management token${removed === 1 ? "" : "s"} removed; ` +
         `the new one is the NOMAD_TOKEN for deploying cutover ` +
-        `(in HCP Terraform, a workspace variable): ${deployer.commandIn("foundation")} output -raw ${OUTPUT}`,
+        `(in HCP Terraform, a workspace variable): ${deployer.commandIn("foundation")} output -raw ${TOKEN_OUTPUT_NAME}`,
     );
   }
 }
 
-function currentSecret(deployer: Deployer): readonly string[] {
+function currentSecretAddresses(deployer: Deployer): readonly string[] {
   return deployer.addresses("foundation", /\/acl\/secret(-\d+)?$/);
 }
 
@@ -98,5 +103,5 @@ async function wasInterrupted(deployer: Deployer): Promise<boolean> {
   const deployed = (await deployer.deployed("foundation")).filter((address) =>
     /^random_bytes\.acl_secret/.test(address),
   );
-  return deployed.length !== 1 || !currentSecret(deployer).includes(deployed[0]);
+  return deployed.length !== 1 || !currentSecretAddresses(deployer).includes(deployed[0]);
 }

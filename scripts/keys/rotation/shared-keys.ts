@@ -23,7 +23,7 @@ export interface SharedKeysOptions {
   readonly deployed?: () => Promise<void>;
 }
 
-const DONE: Readonly<Record<Step, string>> = {
+const STEP_DESCRIPTIONS: Readonly<Record<Step, string>> = {
   accept: "every node accepts both the current and the new one",
   use: "every node uses the new one and still accepts the old one",
   retire: "the old one is removed",
@@ -34,7 +34,7 @@ const DONE: Readonly<Record<Step, string>> = {
  * @param keys the keys to rotate together
  * @throws Error if foundation has undeployed changes, or another rotation is in progress
  */
-export async function planSharedKeys(
+export async function planSharedKeyRotation(
   keys: readonly SharedKey[],
   { deployer, file, say, writeOnly = false, deployed = async () => undefined }: SharedKeysOptions,
 ): Promise<Steps> {
@@ -43,7 +43,7 @@ export async function planSharedKeys(
   const others = inProgress.filter((key) => !keys.includes(key));
   if (others.length > 0)
     throw new Error(
-      `a rotation of ${others.map(nameOf).join(" and ")} is in progress (${file.path}), so nothing was done; finish it first: gvfx rotate ${inProgress.map(nameOf).join(" ")}`,
+      `a rotation of ${others.map(sharedKeyCliName).join(" and ")} is in progress (${file.path}), so nothing was done; finish it first: gvfx rotate ${inProgress.map(sharedKeyCliName).join(" ")}`,
     );
 
   const rotating = inProgress.length > 0 ? inProgress : keys;
@@ -54,7 +54,7 @@ export async function planSharedKeys(
     await requireDeployed(deployer, "foundation");
     return planDeploys(rotating);
   }
-  say(`resuming ${inProgress.map((key) => `${nameOf(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
+  say(`resuming ${inProgress.map((key) => `${sharedKeyCliName(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
   // The last recorded step may be undeployed, or only partly deployed.
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
@@ -90,7 +90,7 @@ export async function planSharedKeys(
     file.write({ ...before, ...Object.fromEntries(next.map(({ key, generations }) => [key, generations])) });
     for (const { key, step, generations } of next)
       say(
-        `${nameOf(key)}, ${step}: ${DONE[step]} (generation ${generations.used} is used${generations.accepted.length > 1 ? `, ${generations.accepted.join(" and ")} are accepted` : ""})`,
+        `${sharedKeyCliName(key)}, ${step}: ${STEP_DESCRIPTIONS[step]} (generation ${generations.used} is used${generations.accepted.length > 1 ? `, ${generations.accepted.join(" and ")} are accepted` : ""})`,
       );
   }
 }
@@ -110,6 +110,6 @@ export async function requireDeployed(deployer: Pick<Deployer, "hasChanges" | "g
 }
 
 /** Returns a shared key's name on the command line. */
-export function nameOf(key: SharedKey): string {
+export function sharedKeyCliName(key: SharedKey): string {
   return key === "gossipKey" ? "gossip-key" : key;
 }

@@ -3,7 +3,7 @@ import type { Steps } from "../../procedure/step";
 import type { Deployer, StackId } from "../../systems/terraform/terraform";
 import { requireDeployed } from "./shared-keys";
 
-interface Holder {
+interface TokenHolder {
   readonly stack: StackId;
   /** Matches the construct paths of the holder's tokens. */
   readonly paths: RegExp;
@@ -11,16 +11,16 @@ interface Holder {
   readonly then: (deployer: Deployer) => string;
 }
 
-const given =
+const distributionAdvice =
   (stack: StackId, output: string, who: string) =>
   (deployer: Deployer): string =>
     `Give it to ${who}: ${deployer.commandIn(stack)} output -raw ${output}`;
 
-export const HOLDERS = {
+export const TOKEN_HOLDERS = {
   deployer: {
     stack: "foundation",
     paths: /\/access\/token-deployer$/,
-    then: given(
+    then: distributionAdvice(
       "foundation",
       "deployer-token",
       "the person who deploys data-plane and app, as NOMAD_TOKEN (in HCP Terraform, a variable of both workspaces)",
@@ -29,17 +29,21 @@ export const HOLDERS = {
   operator: {
     stack: "foundation",
     paths: /\/access\/token-operator$/,
-    then: given("foundation", "operator-token", "the operators, as NOMAD_TOKEN"),
+    then: distributionAdvice("foundation", "operator-token", "the operators, as NOMAD_TOKEN"),
   },
   reader: {
     stack: "foundation",
     paths: /\/access\/token-reader$/,
-    then: given("foundation", "reader-token", "anyone who needs read-only access or runs plans, as NOMAD_TOKEN"),
+    then: distributionAdvice(
+      "foundation",
+      "reader-token",
+      "anyone who needs read-only access or runs plans, as NOMAD_TOKEN",
+    ),
   },
   guardian: {
     stack: "foundation",
     paths: /\/access\/token-guardian$/,
-    then: given(
+    then: distributionAdvice(
       "foundation",
       "guardian-token",
       "a guardian that runs outside the cluster; the job uses its workload identity",
@@ -61,12 +65,16 @@ export const HOLDERS = {
   "legacy-lease": {
     stack: "cutover",
     paths: /\/legacy-lease\/.*token$/,
-    then: given("cutover", "legacy-lease-token", "the legacy worker, in its settings (docs/guides/legacy-lease.md)"),
+    then: distributionAdvice(
+      "cutover",
+      "legacy-lease-token",
+      "the legacy worker, in its settings (docs/guides/legacy-lease.md)",
+    ),
   },
-} as const satisfies Readonly<Record<string, Holder>>;
+} as const satisfies Readonly<Record<string, TokenHolder>>;
 
-export type HolderName = keyof typeof HOLDERS;
-export const HOLDER_NAMES = Object.keys(HOLDERS) as readonly HolderName[];
+export type TokenHolderName = keyof typeof TOKEN_HOLDERS;
+export const TOKEN_HOLDER_NAMES = Object.keys(TOKEN_HOLDERS) as readonly TokenHolderName[];
 
 export interface TokenOptions {
   readonly deployer: Deployer;
@@ -81,8 +89,8 @@ export interface TokenOptions {
  * Returns the steps that replace the named holders' ACL tokens, with one deploy per stack.
  * @throws Error if a stack has undeployed changes
  */
-export async function planTokens(
-  names: readonly HolderName[],
+export async function planTokenRotation(
+  names: readonly TokenHolderName[],
   { deployer, say, legacyHolds, onOperatorToken }: TokenOptions,
 ): Promise<Steps> {
   if (names.includes("legacy-lease") && (await legacyHolds()))
@@ -93,8 +101,8 @@ export async function planTokens(
   await deployer.synthesize();
   const holders = names.map((name) => ({
     name,
-    ...(HOLDERS[name] as Holder),
-    addresses: deployer.addresses(HOLDERS[name].stack, HOLDERS[name].paths),
+    ...(TOKEN_HOLDERS[name] as TokenHolder),
+    addresses: deployer.addresses(TOKEN_HOLDERS[name].stack, TOKEN_HOLDERS[name].paths),
   }));
   const none = holders.filter(({ addresses }) => addresses.length === 0);
   if (none.length > 0)
@@ -123,7 +131,10 @@ export async function planTokens(
  * Returns the step that issues every node a new key and certificate from the same CA.
  * @throws Error if foundation has undeployed changes
  */
-export async function planCertificates({ deployer, say }: Pick<TokenOptions, "deployer" | "say">): Promise<Steps> {
+export async function planCertificateRotation({
+  deployer,
+  say,
+}: Pick<TokenOptions, "deployer" | "say">): Promise<Steps> {
   await deployer.synthesize();
   await requireDeployed(deployer, "foundation");
   const keys = deployer.addresses("foundation", /\/pki\/.+-key$/).filter((address) => !/\.pki_ca-key/.test(address));

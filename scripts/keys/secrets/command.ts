@@ -8,15 +8,15 @@ import { EXIT } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
 import { secretLocation, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
-import { GivenValues, type GivenDependencies, type Ways } from "./given";
-import { describeSettings, initSecrets, readSecretInput } from "./init";
-import { operatorRestarter } from "./restarter";
+import { SecretValueSource, type ValueSourceDependencies, type ValueSourceFlags } from "./value-source";
+import { describeSettingDifferences, initSecrets, readSecretInput } from "./init";
+import { createJobRestarter } from "./restarter";
 import type { Restarter } from "./rotate";
-import { registerRestart, registerRotate } from "./rotate-command";
-import { readPaths, stateOf, type SecretsState } from "./state";
-import { exitCodeOf, stateText } from "./text";
+import { addRestartCommand, addRotateCommand } from "./rotate-command";
+import { readSecretPaths, computeSecretsState, type SecretsState } from "./state";
+import { secretsExitCode, formatSecretsState } from "./text";
 
-export interface SecretsDependencies extends Omit<CommandIo, "readFile">, GivenDependencies {
+export interface SecretsDependencies extends Omit<CommandIo, "readFile">, ValueSourceDependencies {
   /** Opens the secret store. @default the environment's store */
   readonly store?: (connection: Connection) => SecretStore;
   /** Creates the client that restarts jobs. @default uses Nomad's API and Consul's health checks */
@@ -24,8 +24,8 @@ export interface SecretsDependencies extends Omit<CommandIo, "readFile">, GivenD
 }
 
 export function secretsCommand(environment: () => Environment, io: SecretsDependencies = {}): Command {
-  const given = new GivenValues(io, io.variables ?? process.env);
-  const { store: storeOf = openStore, restarter = operatorRestarter } = io;
+  const given = new SecretValueSource(io, io.variables ?? process.env);
+  const { store: storeOf = openStore, restarter = createJobRestarter } = io;
   const run = createActionFactory(environment, io);
   const report = ({ env, printResult }: CommandContext, state: SecretsState): number => {
     const secrets = state.secrets.map(({ secret: { field, path, readers, origin }, ...rest }) => ({
@@ -33,9 +33,9 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       ...rest,
     }));
     printResult({ secrets, missingPaths: state.missingPaths, deletedPaths: [...state.deletedPaths.keys()] }, () =>
-      stateText(env, state),
+      formatSecretsState(env, state),
     );
-    return exitCodeOf(state);
+    return secretsExitCode(state);
   };
 
   const command = new Command("secrets")
@@ -51,7 +51,9 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
     .description("list each job's missing secrets")
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", "\nExit status: 0 all required secrets exist, 1 some are missing, 2 error.")
-    .action(run(async (task) => report(task, stateOf(task.env, await readPaths(storeOf(task.connection))))));
+    .action(
+      run(async (task) => report(task, computeSecretsState(task.env, await readSecretPaths(storeOf(task.connection))))),
+    );
 
   command
     .command("init")
@@ -70,7 +72,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       run(async (task, { dotenv }: { readonly dotenv?: string }) => {
         const { env, connection, logError } = task;
         const input = readSecretInput(given, dotenv, logError);
-        for (const line of describeSettings(env, input)) logError(line);
+        for (const line of describeSettingDifferences(env, input)) logError(line);
         return report(task, await initSecrets(env, storeOf(connection), input, logError));
       }),
     );
@@ -94,29 +96,35 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       "\nWithout --file or --from-vault it prompts without echo.\nRestarts nothing: jobs get the new value at their next start.",
     )
     .action(
-      run(async ({ env, connection, logError }, field: string, flags: Ways & { readonly overwrite: boolean }) => {
-        const secret = secretOf(field);
-        const store = storeOf(connection);
-        const { secrets, deletedPaths } = stateOf(env, await readPaths(store));
-        const { state } = secrets.find((one) => one.secret.field === field)!;
-        if (state === "present" && !flags.overwrite)
-          throw new Error(
-            `${field} already exists in ${secretLocation(env, secret.path)}, and was not changed.\nFix: add --overwrite; its readers (${secret.readers.join(", ") || "an operator's commands"}) get the new value at their next start`,
-          );
-        const value = await given.value(field, flags);
-        const written = await putSecrets(env, store, new Map([[secret, value]]));
-        logError(`written: ${written.join(", ")}`);
-        if (deletedPaths.has(secret.path))
-          logError(
-            `${secretLocation(env, secret.path)} was deleted, so its new version has none of the earlier values.\n` +
-              `To make the earlier version readable again: ${deletedPaths.get(secret.path)}`,
-          );
-        return EXIT.ok;
-      }),
+      run(
+        async (
+          { env, connection, logError },
+          field: string,
+          flags: ValueSourceFlags & { readonly overwrite: boolean },
+        ) => {
+          const secret = requireSettableSecret(field);
+          const store = storeOf(connection);
+          const { secrets, deletedPaths } = computeSecretsState(env, await readSecretPaths(store));
+          const { state } = secrets.find((one) => one.secret.field === field)!;
+          if (state === "present" && !flags.overwrite)
+            throw new Error(
+              `${field} already exists in ${secretLocation(env, secret.path)}, and was not changed.\nFix: add --overwrite; its readers (${secret.readers.join(", ") || "an operator's commands"}) get the new value at their next start`,
+            );
+          const value = await given.value(field, flags);
+          const written = await putSecrets(env, store, new Map([[secret, value]]));
+          logError(`written: ${written.join(", ")}`);
+          if (deletedPaths.has(secret.path))
+            logError(
+              `${secretLocation(env, secret.path)} was deleted, so its new version has none of the earlier values.\n` +
+                `To make the earlier version readable again: ${deletedPaths.get(secret.path)}`,
+            );
+          return EXIT.ok;
+        },
+      ),
     );
 
-  registerRotate(command, run, { given, store: storeOf, restarter });
-  registerRestart(command, run, restarter);
+  addRotateCommand(command, run, { given, store: storeOf, restarter });
+  addRestartCommand(command, run, restarter);
   return command;
 }
 
@@ -124,7 +132,7 @@ function openStore(connection: Connection): SecretStore {
   return connection.secrets(`read, create and update ${secretLocation(connection.env, "*")}`);
 }
 
-function secretOf(field: string): Secret {
+function requireSettableSecret(field: string): Secret {
   const secret = SECRETS.find((one) => one.field === field);
   if (!secret) throw new Error(`unknown secret ${field}; choose from ${SECRETS.map((one) => one.field).join(", ")}`);
   if (secret.origin === "derived")

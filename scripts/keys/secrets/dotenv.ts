@@ -13,24 +13,24 @@ interface Assignment {
 export interface Dotenv {
   readonly assignments: readonly Assignment[];
   /** Numbers, starting at 1, of the lines that are not an assignment, a comment or blank. */
-  readonly strays: readonly number[];
+  readonly unparsedLines: readonly number[];
 }
 
 /** Matches a section header such as "[production]", as used in systemd and INI files. */
-const SECTION = /^\[[^\]]*\]$/;
-const COMMENT = /^(\s+#.*)?$/;
+const SECTION_HEADER = /^\[[^\]]*\]$/;
+const TRAILING_COMMENT = /^(\s+#.*)?$/;
 
 /**
  * Parses a .env file. Node's own parser is avoided: it joins a line without "=" to the next key, and a byte-order mark
  * to the first key.
  */
-export function readDotenv(text: string): Dotenv {
+export function parseDotenv(text: string): Dotenv {
   const lines = text.replace(/^\uFEFF/, "").split(/\r\n|\r|\n/);
   const assignments: Assignment[] = [];
   const strays: number[] = [];
   for (let at = 0; at < lines.length; at += 1) {
     const line = lines[at].trim();
-    if (line === "" || line.startsWith("#") || SECTION.test(line)) continue;
+    if (line === "" || line.startsWith("#") || SECTION_HEADER.test(line)) continue;
     const [, key, text] = /^(?:export\s+)?([\w.-]+)\s*(?:=|:(?=\s|$))(.*)$/.exec(line) ?? [];
     if (key === undefined) {
       strays.push(at + 1);
@@ -38,20 +38,21 @@ export function readDotenv(text: string): Dotenv {
     }
     const from = at;
     const first = text.trimStart();
-    const last = closingLine(lines, at, first);
+    const last = findClosingQuoteLine(lines, at, first);
     at = last ?? at;
     const whole = [first, ...lines.slice(from + 1, at + 1)].join("\n");
     const end = last === undefined ? undefined : whole.indexOf(first[0], 1);
     const bare = text.replace(/\s+#.*$/, "").trim();
-    const written = end === undefined ? bare : COMMENT.test(whole.slice(end + 1)) ? whole.slice(0, end + 1) : whole;
+    const written =
+      end === undefined ? bare : TRAILING_COMMENT.test(whole.slice(end + 1)) ? whole.slice(0, end + 1) : whole;
     const value = end === undefined ? bare : whole.slice(1, end);
     assignments.push({ key, value, written, lines: [from + 1, at + 1] });
   }
-  return { assignments, strays };
+  return { assignments, unparsedLines: strays };
 }
 
 /** Returns a .env file's values by key. The last assignment of a key wins. */
-export function variablesIn({ assignments }: Dotenv): Readonly<Record<string, string>> {
+export function dotenvVariables({ assignments }: Dotenv): Readonly<Record<string, string>> {
   return Object.fromEntries(assignments.map(({ key, value }) => [key, value]));
 }
 
@@ -59,14 +60,14 @@ export function variablesIn({ assignments }: Dotenv): Readonly<Record<string, st
  * Matches the start of another assignment, which indicates an unclosed quote above. A base64 line that ends with "="
  * does not match.
  */
-const ANOTHER = /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*=(?!=?\s*$)/;
+const NEXT_ASSIGNMENT = /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*=(?!=?\s*$)/;
 
 /** Returns the index of the line that closes a quoted value, or undefined if the value is unquoted or never closed. */
-function closingLine(lines: readonly string[], at: number, first: string): number | undefined {
+function findClosingQuoteLine(lines: readonly string[], at: number, first: string): number | undefined {
   if (!/^['"`]/.test(first)) return undefined;
   if (first.includes(first[0], 1)) return at;
-  const more = lines.slice(at + 1).findIndex((line) => line.includes(first[0]) || ANOTHER.test(line));
-  return more === -1 || ANOTHER.test(lines[at + 1 + more]) ? undefined : at + 1 + more;
+  const more = lines.slice(at + 1).findIndex((line) => line.includes(first[0]) || NEXT_ASSIGNMENT.test(line));
+  return more === -1 || NEXT_ASSIGNMENT.test(lines[at + 1 + more]) ? undefined : at + 1 + more;
 }
 
 /**
@@ -76,26 +77,28 @@ function closingLine(lines: readonly string[], at: number, first: string): numbe
  * @param say receives warnings about skipped lines and repeated keys
  * @throws Error for a value that dotenv parsers would read differently
  */
-export function secretsIn(
-  { assignments, strays }: Dotenv,
+export function extractSecrets(
+  { assignments, unparsedLines: strays }: Dotenv,
   file: string,
   say: (line: string) => void,
 ): ReadonlyMap<string, string> {
-  const ours = assignments.filter(({ key }) => SECRETS.some((secret) => secret.field === key && isGivenByFile(secret)));
+  const ours = assignments.filter(({ key }) =>
+    SECRETS.some((secret) => secret.field === key && isImportableFromDotenv(secret)),
+  );
   const taken = new Map(ours.map(({ key, value }) => [key, value] as const));
   for (const [key, value] of taken) if (value.trim() === "") taken.delete(key);
   const named = (unsound: (one: Assignment) => boolean): string[] => [
     ...new Set(ours.filter((one) => taken.has(one.key) && unsound(one)).map(({ key }) => key)),
   ];
   const instead = (field: string): string => `or omit it here and run: gvfx secrets put ${field} --file -`;
-  const foreign = named(({ written }) => FOREIGN.test(written));
+  const foreign = named(({ written }) => SUSPICIOUS_CHARACTERS.test(written));
   if (foreign.length > 0)
     throw new Error(
       `${foreign.join(", ")} in ${file}: the value contains a character that is unlikely in a secret: ` +
         `an undecodable one (the file is neither UTF-8 nor UTF-16), an invisible one, or a typographic quote; nothing was done. ` +
         `Save the file as UTF-8 and retype the value, ${instead(foreign[0])}`,
     );
-  const doubtful = named(({ written }) => !isPlain(written));
+  const doubtful = named(({ written }) => !isUnambiguousValue(written));
   if (doubtful.length > 0)
     throw new Error(
       `${doubtful.join(", ")} in ${file}: ` +
@@ -126,7 +129,11 @@ export function secretsIn(
  * Checks that a secret is really absent from a .env file before a new value is generated.
  * @throws Error if a similarly spelled key or an unparsable line may hold it
  */
-export function mustLack({ assignments, strays }: Dotenv, file: string, field: string): void {
+export function requireUnambiguouslyAbsent(
+  { assignments, unparsedLines: strays }: Dotenv,
+  file: string,
+  field: string,
+): void {
   const plain = (key: string): string => key.replace(/[^a-z0-9]/gi, "").toUpperCase();
   const other = assignments.find(({ key }) => key !== field && plain(key) === plain(field));
   const where = other
@@ -142,17 +149,17 @@ export function mustLack({ assignments, strays }: Dotenv, file: string, field: s
   );
 }
 
-export function isGivenByFile({ origin, path }: Secret): boolean {
+export function isImportableFromDotenv({ origin, path }: Secret): boolean {
   return origin === "operator" || (origin === "generated" && path.startsWith("app/"));
 }
 
 /** Matches characters that a wrong encoding, a web page or a word processor introduces into a value. */
-const FOREIGN = /[\uFFFD\u201C\u201D\u2018\u2019\p{Cf}]|(?! )\p{Zs}/u;
+const SUSPICIOUS_CHARACTERS = /[\uFFFD\u201C\u201D\u2018\u2019\p{Cf}]|(?! )\p{Zs}/u;
 
 /**
  * Returns whether a shell, Bun, systemd and Node all parse a raw value identically: none may see a comment, a variable
  * or an escape in it.
  */
-function isPlain(value: string): boolean {
+function isUnambiguousValue(value: string): boolean {
   return /^(?:[^\s#$'"`\\]*|'[^'\\\n]*'|"[^"$`\\\n]*")$/.test(value);
 }

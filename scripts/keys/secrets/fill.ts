@@ -6,17 +6,17 @@ import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../..
 import { JOBS, jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { secretLocation, secretTokenVariable, type SecretStore, type StoredSecret } from "../../systems/secret-store";
-import { readPaths, stateOf, valuesOf, type AtPath } from "./state";
-import { derivationOf, generatedValue } from "./values";
+import { readSecretPaths, computeSecretsState, secretValuesByField, type PathReadResult } from "./state";
+import { requireDerivation, generateSecretValue } from "./values";
 
 /**
  * Supplies the value of a missing secret.
  * @param required whether a job needs the secret in order to work
  * @returns undefined to skip the secret, or to have it generated
  */
-export type Ask = (secret: Secret, required: boolean) => Promise<string | undefined>;
+export type SecretReader = (secret: Secret, required: boolean) => Promise<string | undefined>;
 
-export interface Filled {
+export interface FillResult {
   /** Fields that were written, in the order of the catalog. */
   readonly written: readonly string[];
   /** Paths that were created without fields, because job templates block until their path exists. */
@@ -28,11 +28,11 @@ export interface Filled {
  * writes each path once.
  * @throws Error if the store refuses a write. Earlier writes remain, and repeating the command resumes
  */
-export async function fillSecrets(env: Environment, store: SecretStore, ask: Ask): Promise<Filled> {
-  const paths = await readPaths(store);
-  const state = stateOf(env, paths);
+export async function fillMissingSecrets(env: Environment, store: SecretStore, ask: SecretReader): Promise<FillResult> {
+  const paths = await readSecretPaths(store);
+  const state = computeSecretsState(env, paths);
   refuseDeleted([...state.deletedPaths]);
-  const values: Record<string, string> = { ...valuesOf(paths) };
+  const values: Record<string, string> = { ...secretValuesByField(paths) };
   const fresh = new Map<string, Record<string, string>>();
   const add = ({ path, field }: Secret, value: string): void => {
     values[field] = value;
@@ -43,11 +43,11 @@ export async function fillSecrets(env: Environment, store: SecretStore, ask: Ask
   for (const { secret, required } of absent) {
     if (secret.origin === "derived") continue;
     const value =
-      (await ask(secret, required)) ?? (secret.origin === "generated" ? generatedValue(secret.field) : undefined);
+      (await ask(secret, required)) ?? (secret.origin === "generated" ? generateSecretValue(secret.field) : undefined);
     if (value !== undefined) add(secret, value);
   }
   for (const { secret, required } of absent) {
-    const { of, make } = secret.origin === "derived" ? derivationOf(secret) : { of: [], make: undefined };
+    const { of, make } = secret.origin === "derived" ? requireDerivation(secret) : { of: [], make: undefined };
     if (make && required && of.every((field) => values[field] !== undefined)) add(secret, make(env, values));
   }
   for (const path of state.missingPaths) if (!fresh.has(path)) fresh.set(path, {});
@@ -70,17 +70,17 @@ export async function putSecrets(
   given: ReadonlyMap<Secret, string>,
 ): Promise<readonly string[]> {
   for (const [secret, value] of given) refuseSpaceInUrl(env, secret, value);
-  const paths = await readPaths(store);
-  const before = valuesOf(paths);
+  const paths = await readSecretPaths(store);
+  const before = secretValuesByField(paths);
   const fresh: Record<string, string> = Object.fromEntries([...given].map(([{ field }, value]) => [field, value]));
   const values = { ...before, ...fresh };
   for (const secret of SECRETS)
-    if (secret.origin === "derived" && derivationOf(secret).of.some((field) => Object.hasOwn(fresh, field)))
-      fresh[secret.field] = derivationOf(secret).make(env, values);
+    if (secret.origin === "derived" && requireDerivation(secret).of.some((field) => Object.hasOwn(fresh, field)))
+      fresh[secret.field] = requireDerivation(secret).make(env, values);
   const written = SECRETS.filter(({ field }) => Object.hasOwn(fresh, field));
   const derivedOnly = (path: string): boolean =>
     written.some((secret) => secret.path === path) && ![...given.keys()].some((secret) => secret.path === path);
-  refuseDeleted([...stateOf(env, paths).deletedPaths].filter(([path]) => derivedOnly(path)));
+  refuseDeleted([...computeSecretsState(env, paths).deletedPaths].filter(([path]) => derivedOnly(path)));
   const changed = [...new Set(written.map((secret) => secret.path))];
   for (const path of changed) requireReadable(env, path, paths.get(path));
   // Derived values last: after an interruption, `secrets init` computes them from what was stored.
@@ -89,7 +89,7 @@ export async function putSecrets(
     const fields = Object.fromEntries(
       written.flatMap((secret) =>
         secret.path === path
-          ? [[secret.field, fresh[secret.field]] as const, ...keptBeside(secret, paths.get(secret.path))]
+          ? [[secret.field, fresh[secret.field]] as const, ...previousBackupKeysField(secret, paths.get(secret.path))]
           : [],
       ),
     );
@@ -146,14 +146,14 @@ function refuseDeleted(deleted: readonly (readonly [path: string, undelete: stri
  * Returns the field that preserves the previous backup keys when BACKUP_KEY is replaced. The repository and its S3 copy
  * use the old key until the next backup run.
  */
-function keptBeside({ field }: Secret, at: AtPath): (readonly [string, string])[] {
+function previousBackupKeysField({ field }: Secret, at: PathReadResult): (readonly [string, string])[] {
   const fields = at === undefined || at === "unreadable" ? {} : at.fields;
   if (field !== "BACKUP_KEY" || !fields.BACKUP_KEY) return [];
   const former = [fields.BACKUP_KEY, ...(fields[BACKUP_KEY_BEFORE]?.split("\n") ?? [])].filter((key) => key !== "");
   return [[BACKUP_KEY_BEFORE, former.slice(0, BACKUP_KEYS_KEPT).join("\n")]];
 }
 
-function requireReadable(env: Environment, path: string, at: AtPath): StoredSecret | undefined {
+function requireReadable(env: Environment, path: string, at: PathReadResult): StoredSecret | undefined {
   if (at !== "unreadable") return at;
   throw new Error(
     `the token in ${secretTokenVariable(env)} may not read ${secretLocation(env, path)}, so a write would lose its other fields; use a token that may read, create and update it`,

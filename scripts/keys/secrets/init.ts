@@ -4,10 +4,17 @@ import { compareSettings } from "../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../systems/legacy/settings/report";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { createKitCommand } from "../kit/status";
-import { isGivenByFile, mustLack, readDotenv, secretsIn, variablesIn, type Dotenv } from "./dotenv";
-import { fillSecrets, type Ask } from "./fill";
-import { nameOfFile, type GivenValues } from "./given";
-import { readPaths, stateOf, type SecretsState } from "./state";
+import {
+  isImportableFromDotenv,
+  requireUnambiguouslyAbsent,
+  parseDotenv,
+  extractSecrets,
+  dotenvVariables,
+  type Dotenv,
+} from "./dotenv";
+import { fillMissingSecrets, type SecretReader } from "./fill";
+import { inputDisplayName, type SecretValueSource } from "./value-source";
+import { readSecretPaths, computeSecretsState, type SecretsState } from "./state";
 
 /** The values that an operator supplies. */
 export interface SecretInput {
@@ -19,7 +26,7 @@ export interface SecretInput {
   readonly values: ReadonlyMap<string, string>;
   readonly dotenv?: Dotenv;
   /** Prompts for a value. Absent in a non-interactive session. */
-  readonly prompt?: GivenValues["prompt"];
+  readonly prompt?: SecretValueSource["prompt"];
 }
 
 /**
@@ -28,32 +35,33 @@ export interface SecretInput {
  * @throws Error if the file cannot be read, or has an ambiguous value
  */
 export function readSecretInput(
-  given: GivenValues,
+  given: SecretValueSource,
   dotenv: string | undefined,
   log: (line: string) => void,
 ): SecretInput {
-  const read = dotenv === undefined ? undefined : readDotenv(given.textOf(dotenv));
-  const file = nameOfFile(dotenv ?? "");
-  const inFile = read ? secretsIn(read, file, log) : new Map<string, string>();
+  const read = dotenv === undefined ? undefined : parseDotenv(given.readText(dotenv));
+  const file = inputDisplayName(dotenv ?? "");
+  const inFile = read ? extractSecrets(read, file, log) : new Map<string, string>();
   return { file, fieldsInFile: [...inFile.keys()], values: inFile, dotenv: read, prompt: given.prompt };
 }
 
 /** Lists the .env file's non-secret settings that differ from the platform's. They are not imported. */
-export function describeSettings(env: Environment, { dotenv }: SecretInput): string[] {
+export function describeSettingDifferences(env: Environment, { dotenv }: SecretInput): string[] {
   if (!dotenv || env.legacy.retired) return [];
   // Compare partially: the file may be only one of legacy's .env files, or hold only secrets.
-  return formatDifferences(compareSettings(variablesIn(dotenv), env, { partial: true }));
+  return formatDifferences(compareSettings(dotenvVariables(dotenv), env, { partial: true }));
 }
 
 /**
  * Returns a function that takes a missing secret from the input, or prompts for it if it is required and cannot be
  * generated.
  */
-export function askFrom({ file, values, dotenv, prompt }: SecretInput): Ask {
+export function createSecretReader({ file, values, dotenv, prompt }: SecretInput): SecretReader {
   return async (secret, required) => {
     const { field, purpose, origin } = secret;
     if (values.has(field)) return values.get(field);
-    if (dotenv && origin === "generated" && isGivenByFile(secret)) mustLack(dotenv, file, field);
+    if (dotenv && origin === "generated" && isImportableFromDotenv(secret))
+      requireUnambiguouslyAbsent(dotenv, file, field);
     if (!prompt || !required || origin === "generated") return undefined;
     return (await prompt(`${field} (${purpose}), or Enter to skip:`)).trim() || undefined;
   };
@@ -68,7 +76,7 @@ export async function initSecrets(
 ): Promise<SecretsState> {
   const { file, fieldsInFile } = input;
   const name = secretStoreName(env);
-  const { written, emptyPaths } = await fillSecrets(env, store, askFrom(input));
+  const { written, emptyPaths } = await fillMissingSecrets(env, store, createSecretReader(input));
   const [taken, others] = [true, false].map((from) => written.filter((field) => fieldsInFile.includes(field) === from));
   if (taken.length > 0) log(`written, from ${file}: ${taken.join(", ")}`);
   if (others.length > 0) log(`written: ${others.join(", ")}`);
@@ -81,5 +89,5 @@ export async function initSecrets(
       `BACKUP_KEY encrypts every backup, and is only in ${name}. Keep a copy elsewhere, or the backups are lost with it: ` +
         createKitCommand(env),
     );
-  return stateOf(env, await readPaths(store));
+  return computeSecretsState(env, await readSecretPaths(store));
 }

@@ -4,7 +4,7 @@ import { servicesOf } from "../../../contracts/identity";
 import { SYSTEM_JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
-import { leaseAccess, leaseCommands } from "../../worker/lease-access";
+import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
@@ -16,12 +16,12 @@ import type { Restarter } from "./rotate";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
 /** Timeout for a periodic job's run: long enough for a full backup and its repository check. */
-const RUN_WITHIN = Duration.minutes(30);
-const STOPPED_WITHIN = Duration.seconds(30);
-const LOOK_EVERY = Duration.seconds(2);
+const PERIODIC_RUN_TIMEOUT = Duration.minutes(30);
+const STOP_TIMEOUT = Duration.seconds(30);
+const POLL_INTERVAL = Duration.seconds(2);
 
 /** Creates a job restarter that uses the operator's tokens. @throws MissingCredential, or Error if the lab is down */
-export function operatorRestarter(connection: Connection): Restarter {
+export function createJobRestarter(connection: Connection): Restarter {
   const nomad = new NomadOperator(connection.nomad("operator"));
   const { addresses, token, transport } = connection.consul();
   const consul = new ConsulCluster(addresses, token, transport);
@@ -31,50 +31,53 @@ export function operatorRestarter(connection: Connection): Restarter {
   const passing = (service: string) =>
     consul.serviceInstances(service, `Consul's health of ${service}`, { passing: true });
   // Nomad does not replace a system job's stopped allocation. A later evaluation does, once the stop has been scheduled.
-  const replaceStopped = async (job: string, copy: string): Promise<void> => {
+  const replaceStopped = async (job: string, allocation: string): Promise<void> => {
     await pollUntil(
       () => nomad.desiredAllocations(job),
-      (copies) => copies.every(({ id }) => id !== copy),
-      { ms: STOPPED_WITHIN.milliseconds, everyMs: LOOK_EVERY.milliseconds, clock },
+      (allocations) => allocations.every(({ id }) => id !== allocation),
+      { ms: STOP_TIMEOUT.milliseconds, everyMs: POLL_INTERVAL.milliseconds, clock },
     );
     await evaluateJob(new NomadApi(connection.nomad("operator")), job);
   };
   return {
-    async copies(job) {
-      const [copies, registered, ...services] = await Promise.all([
+    async listReplicas(job) {
+      const [allocations, registered, ...services] = await Promise.all([
         nomad.desiredAllocations(job),
         nomad.job(job),
         ...servicesOf(job).map(passing),
       ]);
       if (!registered || registered.Stop) return [];
       // Nomad registers a service under an id that contains the allocation's id.
-      const there = copies.map(({ id, runs }) => ({
+      const there = allocations.map(({ id, runs }) => ({
         id,
-        well: runs && services.every((instances) => instances.some(({ Service }) => Service.ID.includes(id))),
+        healthy: runs && services.every((instances) => instances.some(({ Service }) => Service.ID.includes(id))),
       }));
       const count = SYSTEM_JOBS.includes(job)
         ? there.length
         : registered.TaskGroups.reduce((sum, { Count }) => sum + Count, 0);
-      return [...there, ...Array.from({ length: Math.max(0, count - there.length) }, () => ({ id: "", well: false }))];
+      return [
+        ...there,
+        ...Array.from({ length: Math.max(0, count - there.length) }, () => ({ id: "", healthy: false })),
+      ];
     },
-    underWay: async (job) => (await nomad.running()).some((copy) => copy.job.startsWith(`${job}/`)),
-    async stop(copy) {
-      const job = (await nomad.running()).find(({ id }) => id === copy)?.job;
-      await nomad.stopAllocation(copy);
-      if (SYSTEM_JOBS.some((system) => system === job)) await replaceStopped(job!, copy);
+    isRunInProgress: async (job) => (await nomad.running()).some((allocation) => allocation.job.startsWith(`${job}/`)),
+    async stop(allocation) {
+      const job = (await nomad.running()).find(({ id }) => id === allocation)?.job;
+      await nomad.stopAllocation(allocation);
+      if (SYSTEM_JOBS.some((system) => system === job)) await replaceStopped(job!, allocation);
     },
     leaseHolder: async () =>
-      assessLease(await readLease(lease.sources), leaseCommands(connection.env)).holder?.worker?.allocation,
+      assessLease(await readLease(lease.sources), leaseCommandHints(connection.env)).holder?.worker?.allocation,
     async runNow(job) {
       const run = await nomad.forcePeriodic(job);
       const status = await pollUntil(
         () => nomad.batchStatus(run),
         (now) => now === "complete" || now === "failed",
-        { ms: RUN_WITHIN.milliseconds, everyMs: LOOK_EVERY.milliseconds, clock },
+        { ms: PERIODIC_RUN_TIMEOUT.milliseconds, everyMs: POLL_INTERVAL.milliseconds, clock },
       );
       if (status !== "complete")
         throw new Error(
-          `${job} ${status === "failed" ? "failed" : `did not finish within ${RUN_WITHIN}`} (${run}). ` +
+          `${job} ${status === "failed" ? "failed" : `did not finish within ${PERIODIC_RUN_TIMEOUT}`} (${run}). ` +
             `Its log: ${commandHints(connection.env).log(job)}; to run it again: nomad job periodic force ${job}`,
         );
     },

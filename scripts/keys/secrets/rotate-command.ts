@@ -8,17 +8,21 @@ import { claimOrConfirm, yesOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
 import { createKitCommand } from "../kit/status";
-import { isGivenByFile, readDotenv, secretsIn } from "./dotenv";
-import { nameOfFile, type GivenValues } from "./given";
-import { restartJobs, rotatable, rotateSecrets, type Restarter } from "./rotate";
+import { isImportableFromDotenv, parseDotenv, extractSecrets } from "./dotenv";
+import { inputDisplayName, type SecretValueSource } from "./value-source";
+import { restartJobs, requireRotatableSecrets, rotateSecrets, type Restarter } from "./rotate";
 
-export interface RotateSources {
-  readonly given: GivenValues;
+export interface RotateDependencies {
+  readonly given: SecretValueSource;
   readonly store: (connection: Connection) => SecretStore;
   readonly restarter: (connection: Connection) => Restarter;
 }
 
-export function registerRotate(secrets: Command, run: ActionFactory, { given, store, restarter }: RotateSources): void {
+export function addRotateCommand(
+  secrets: Command,
+  run: ActionFactory,
+  { given, store, restarter }: RotateDependencies,
+): void {
   secrets
     .command("rotate")
     .description("replace secrets, and restart the jobs that read them, one allocation at a time")
@@ -37,7 +41,7 @@ Exit status: 0 done, 2 refused or failed, ${EXIT.interrupted} interrupted.`,
     .action(
       run(async (task, fields: readonly string[], flags: RotateFlags) => {
         const { env, connection, logError } = task;
-        const values = await givenValues(fields, flags, given, logError);
+        const values = await createNewValueReader(fields, flags, given, logError);
         const { restarted, scheduled } = await rotateSecrets(fields, {
           env,
           store: store(connection),
@@ -66,26 +70,27 @@ interface RotateFlags {
  * undefined if it is to be generated.
  * @throws Error for invalid input, before anything is changed
  */
-async function givenValues(
+async function createNewValueReader(
   fields: readonly string[],
   { file, dotenv }: RotateFlags,
-  given: GivenValues,
+  given: SecretValueSource,
   logError: (line: string) => void,
 ): Promise<(secret: Secret) => Promise<string | undefined>> {
-  const named = rotatable(fields);
+  const named = requireRotatableSecrets(fields);
   if (file !== undefined && dotenv !== undefined) throw new Error("--file cannot be used with --dotenv");
   if (file !== undefined && fields.length > 1)
     throw new Error("--file holds a single secret.\nFix: name one secret; for several, use --dotenv or the prompts");
-  const read = dotenv === undefined ? undefined : readDotenv(given.textOf(dotenv));
+  const read = dotenv === undefined ? undefined : parseDotenv(given.readText(dotenv));
   const madeHere = named.filter(
     (secret) =>
-      !isGivenByFile(secret) && (file !== undefined || read?.assignments.some(({ key }) => key === secret.field)),
+      !isImportableFromDotenv(secret) &&
+      (file !== undefined || read?.assignments.some(({ key }) => key === secret.field)),
   );
   if (madeHere.length > 0)
     throw new Error(
-      `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} generated, so the value in ${nameOfFile(file ?? dotenv!)} would be ignored. Nothing was changed.\nFix: remove it from the input`,
+      `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} generated, so the value in ${inputDisplayName(file ?? dotenv!)} would be ignored. Nothing was changed.\nFix: remove it from the input`,
     );
-  const inFile = read && secretsIn(read, nameOfFile(dotenv!), logError);
+  const inFile = read && extractSecrets(read, inputDisplayName(dotenv!), logError);
   // Read the value before the procedure traps interrupts, so that Ctrl-C still ends the command while it waits for
   // input.
   const fromFile = file === undefined ? undefined : await given.value(fields[0], { file });
@@ -93,14 +98,14 @@ async function givenValues(
     const lacking = named.filter(({ field, origin }) => origin === "operator" && !inFile.has(field));
     if (lacking.length > 0)
       throw new Error(
-        `${lacking.map(({ field }) => field).join(", ")} ${lacking.length === 1 ? "is" : "are"} missing or empty in ${nameOfFile(dotenv!)}, so nothing was changed; it contains ${[...inFile.keys()].join(", ") || "no app or operator secret"}`,
+        `${lacking.map(({ field }) => field).join(", ")} ${lacking.length === 1 ? "is" : "are"} missing or empty in ${inputDisplayName(dotenv!)}, so nothing was changed; it contains ${[...inFile.keys()].join(", ") || "no app or operator secret"}`,
       );
   }
   return async ({ field, origin }) =>
     inFile?.get(field) ?? fromFile ?? (origin === "generated" ? undefined : given.value(field));
 }
 
-export function registerRestart(
+export function addRestartCommand(
   secrets: Command,
   run: ActionFactory,
   restarter: (connection: Connection) => Restarter,

@@ -9,25 +9,25 @@ import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
-import { readPaths, stateOf } from "./state";
-import { derivationOf, generatedValue } from "./values";
+import { readSecretPaths, computeSecretsState } from "./state";
+import { requireDerivation, generateSecretValue } from "./values";
 
 /** The status of one desired replica of a job. */
-export interface RunningReplica {
+export interface ReplicaStatus {
   /** Allocation id, or empty if Nomad has not placed the replica. */
   readonly id: string;
   /** Whether the allocation is running and its Consul checks, if any, pass. */
-  readonly well: boolean;
+  readonly healthy: boolean;
 }
 
 /** The Nomad and Consul operations that a rolling restart needs. */
 export interface Restarter {
   /** Returns one entry per desired replica, healthy or not. Empty if the job is not deployed. */
-  copies(job: JobName): Promise<readonly RunningReplica[]>;
+  listReplicas(job: JobName): Promise<readonly ReplicaStatus[]>;
   /** Returns whether a run of a periodic job is in progress. */
-  underWay(job: JobName): Promise<boolean>;
+  isRunInProgress(job: JobName): Promise<boolean>;
   /** Stops an allocation. Nomad replaces it, and the replacement reads the current secrets. */
-  stop(copy: string): Promise<void>;
+  stop(replica: string): Promise<void>;
   /**
    * Returns the id of the allocation that holds the worker lease, or undefined if the lease is free or held by legacy.
    */
@@ -42,7 +42,7 @@ export interface Restarter {
  * accepts it. The worker is last, so that its handover finds a healthy API and data plane. Periodic jobs are omitted:
  * they read their secrets at every run.
  */
-const ORDER: readonly JobName[] = [
+const RESTART_ORDER: readonly JobName[] = [
   JOBS.postgres,
   JOBS.objectstore,
   JOBS.convex,
@@ -56,21 +56,21 @@ const ORDER: readonly JobName[] = [
   JOBS.metrics,
   JOBS.worker,
 ];
-const SCHEDULED: readonly JobName[] = [JOBS.backup, JOBS.images, JOBS.binanceBackfill];
+const PERIODIC_JOBS: readonly JobName[] = [JOBS.backup, JOBS.images, JOBS.binanceBackfill];
 
 /**
  * Maps each user name or key id to its password. Names are not rotated: a new one would create a second user and leave
  * the old one.
  */
-const NAMES: Readonly<Record<string, string>> = {
+const PASSWORD_FIELD_BY_USER_FIELD: Readonly<Record<string, string>> = {
   MINIO_ROOT_USER: "MINIO_ROOT_PASSWORD",
   AWS_ACCESS_KEY_ID: "AWS_SECRET_ACCESS_KEY",
   BACKUP_STORE_KEY_ID: "BACKUP_STORE_SECRET",
 };
 
 /** The secrets that can be rotated: all except derived values and user names. */
-export const ROTATABLE: readonly Secret[] = SECRETS.filter(
-  ({ field, origin }) => origin !== "derived" && !Object.hasOwn(NAMES, field),
+export const ROTATABLE_SECRETS: readonly Secret[] = SECRETS.filter(
+  ({ field, origin }) => origin !== "derived" && !Object.hasOwn(PASSWORD_FIELD_BY_USER_FIELD, field),
 );
 
 /** Time for Postgres and MinIO to stop, start and pass their checks, with a margin. */
@@ -89,7 +89,7 @@ export interface RotateOptions extends RestartOptions {
   readonly given: (secret: Secret) => Promise<string | undefined>;
 }
 
-export interface Rotated {
+export interface RotationResult {
   readonly written: readonly string[];
   readonly restarted: readonly JobName[];
   /** Periodic jobs, which pick up the new value at their next run. */
@@ -100,7 +100,7 @@ export interface Rotated {
  * Resolves field names to secrets that can be rotated.
  * @throws Error that lists every unknown or non-rotatable field
  */
-export function rotatable(fields: readonly string[]): readonly Secret[] {
+export function requireRotatableSecrets(fields: readonly string[]): readonly Secret[] {
   const problems = fields.flatMap((field) => {
     const secret = SECRETS.find((one) => one.field === field);
     if (!secret) return [`unknown secret ${field}; choose from ${SECRETS.map((one) => one.field).join(", ")}`];
@@ -108,7 +108,8 @@ export function rotatable(fields: readonly string[]): readonly Secret[] {
       return [
         `${field} is derived from other secrets: rotate ${field === "TIMESCALE_URL" ? "APP_DB_PASSWORD" : "INSTANCE_SECRET"} instead`,
       ];
-    if (Object.hasOwn(NAMES, field)) return [`${field} is a name, not a secret: rotate ${NAMES[field]}`];
+    if (Object.hasOwn(PASSWORD_FIELD_BY_USER_FIELD, field))
+      return [`${field} is a name, not a secret: rotate ${PASSWORD_FIELD_BY_USER_FIELD[field]}`];
     return [];
   });
   if (problems.length > 0)
@@ -121,7 +122,7 @@ export function rotatable(fields: readonly string[]): readonly Secret[] {
  * @throws Error if a secret is missing, the store refuses, or a job is not healthy in time. It names the jobs left for
  * `gvfx secrets restart`
  */
-export async function rotateSecrets(fields: readonly string[], options: RotateOptions): Promise<Rotated> {
+export async function rotateSecrets(fields: readonly string[], options: RotateOptions): Promise<RotationResult> {
   const { env, store, restarter, say } = options;
   const restart = new RollingRestart(options);
   let written: readonly string[] = [];
@@ -131,7 +132,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
   const write = async (values: Map<Secret, string>): Promise<void> => {
     written = await putSecrets(env, store, values);
     say(`written: ${written.join(", ")}`);
-    readers = readersOf(
+    readers = jobsReadingSecrets(
       env,
       SECRETS.filter(({ field }) => written.includes(field)),
     );
@@ -157,7 +158,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
       error.message += `\n${JOBS.backup} changes the key of its repositories at its next run; to run it now: nomad job periodic force ${JOBS.backup}`;
     throw error;
   });
-  return { written, restarted, scheduled: SCHEDULED.filter((job) => readers.includes(job)) };
+  return { written, restarted, scheduled: PERIODIC_JOBS.filter((job) => readers.includes(job)) };
 }
 
 /** Checks that the secrets exist and their readers are healthy. @returns the new values */
@@ -165,8 +166,8 @@ async function prepareValues(
   fields: readonly string[],
   { env, store, restarter, given }: RotateOptions,
 ): Promise<Map<Secret, string>> {
-  const secrets = rotatable(fields);
-  const state = stateOf(env, await readPaths(store));
+  const secrets = requireRotatableSecrets(fields);
+  const state = computeSecretsState(env, await readSecretPaths(store));
   const absent = secrets.filter((secret) => state.secrets.find((one) => one.secret === secret)!.state !== "present");
   if (absent.length > 0)
     throw new Error(
@@ -176,19 +177,19 @@ async function prepareValues(
   const following = SECRETS.filter(
     (other) =>
       other.origin === "derived" &&
-      derivationOf(other).of.some((field) => secrets.some((secret) => secret.field === field)),
+      requireDerivation(other).of.some((field) => secrets.some((secret) => secret.field === field)),
   );
-  await requireHealthy(readersOf(env, [...secrets, ...following]), restarter);
+  await requireHealthy(jobsReadingSecrets(env, [...secrets, ...following]), restarter);
 
   const values = new Map<Secret, string>();
-  for (const secret of secrets) values.set(secret, (await given(secret)) ?? generatedValue(secret.field));
+  for (const secret of secrets) values.set(secret, (await given(secret)) ?? generateSecretValue(secret.field));
   return values;
 }
 
 /** Returns the jobs that read any of the secrets, in restart order. */
-function readersOf(env: Environment, secrets: readonly Secret[]): readonly JobName[] {
+function jobsReadingSecrets(env: Environment, secrets: readonly Secret[]): readonly JobName[] {
   const deployed = jobsOf(env);
-  return [...ORDER, ...SCHEDULED].filter(
+  return [...RESTART_ORDER, ...PERIODIC_JOBS].filter(
     (job) => deployed.includes(job) && secrets.some(({ readers }) => readers.includes(job)),
   );
 }
@@ -199,10 +200,10 @@ function readersOf(env: Environment, secrets: readonly Secret[]): readonly JobNa
  */
 async function requireHealthy(jobs: readonly JobName[], restarter: Restarter): Promise<void> {
   const unhealthy: string[] = [];
-  for (const job of jobs.filter((one) => !SCHEDULED.includes(one)))
-    if (!(await restarter.copies(job)).every(({ well }) => well)) unhealthy.push(job);
-  for (const job of jobs.filter((one) => SCHEDULED.includes(one)))
-    if (await restarter.underWay(job))
+  for (const job of jobs.filter((one) => !PERIODIC_JOBS.includes(one)))
+    if (!(await restarter.listReplicas(job)).every(({ healthy: well }) => well)) unhealthy.push(job);
+  for (const job of jobs.filter((one) => PERIODIC_JOBS.includes(one)))
+    if (await restarter.isRunInProgress(job))
       throw new Error(
         `a run of ${job} is in progress, and its secrets would change mid-run; nothing was done. Wait for it to finish: nomad job status ${job}`,
       );
@@ -231,7 +232,7 @@ interface Replica {
 }
 
 const listJobs = (replicas: readonly Replica[]): JobName[] =>
-  ORDER.filter((job) => replicas.some((replica) => replica.job === job));
+  RESTART_ORDER.filter((job) => replicas.some((replica) => replica.job === job));
 
 /**
  * Restarts one replica of each job per round. If jobs share a secret, a client can therefore reach a server with the
@@ -244,11 +245,11 @@ class RollingRestart {
 
   async plan(jobs: readonly JobName[]): Promise<Steps> {
     const { restarter, say } = this.options;
-    for (const job of ORDER.filter((one) => jobs.includes(one))) {
-      const copies = await restarter.copies(job);
-      if (copies.length === 0) say(`${job}: not running; it reads the new value when it starts`);
-      for (const [index, { id }] of copies.filter((copy) => copy.id !== "").entries())
-        this.replicas.push({ job, id, round: index + 1, count: copies.length });
+    for (const job of RESTART_ORDER.filter((one) => jobs.includes(one))) {
+      const replicas = await restarter.listReplicas(job);
+      if (replicas.length === 0) say(`${job}: not running; it reads the new value when it starts`);
+      for (const [index, { id }] of replicas.filter((replica) => replica.id !== "").entries())
+        this.replicas.push({ job, id, round: index + 1, count: replicas.length });
     }
     // The sort is stable, so each round keeps RESTART_ORDER.
     this.replicas.sort((a, b) => Number(a.job === JOBS.worker) - Number(b.job === JOBS.worker) || a.round - b.round);
@@ -302,8 +303,8 @@ async function replaceReplica(job: JobName, id: string, count: number, restarter
     `${job} has fewer healthy replicas than before`,
     () => restarter.stop(id),
     async () => {
-      const now = await restarter.copies(job);
-      return now.every((copy) => copy.id !== id && copy.well) && now.length >= count;
+      const now = await restarter.listReplicas(job);
+      return now.every((replica) => replica.id !== id && replica.healthy) && now.length >= count;
     },
   );
 }
@@ -319,11 +320,11 @@ async function handOverWorker(id: string, count: number, restarter: Restarter): 
     held ? "no worker has acquired the lease" : `${JOBS.worker} has not restarted`,
     () => restarter.stop(id),
     async () => {
-      const now = await restarter.copies(JOBS.worker);
+      const now = await restarter.listReplicas(JOBS.worker);
       const holder = await restarter.leaseHolder();
       return (
         now.length >= count &&
-        now.every((copy) => copy.id !== id && copy.well) &&
+        now.every((replica) => replica.id !== id && replica.healthy) &&
         (!held || (holder !== undefined && holder !== id))
       );
     },

@@ -5,9 +5,9 @@
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { needsToken } from "../../../runtime/guardian/destination";
+import { needsAlertToken } from "../../../runtime/guardian/alert-destination";
 import { SecretDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
-import { derivationOf } from "./values";
+import { requireDerivation } from "./values";
 
 /**
  * Status of a secret in the store. "stale": it was derived from a secret that has since changed. "unreadable": the
@@ -33,12 +33,12 @@ export interface SecretsState {
 }
 
 /** Returns the secrets that are optional in the catalog, but required by features that the environment enables. */
-function neededBy(env: Environment): ReadonlySet<string> {
+function secretsRequiredByFeatures(env: Environment): ReadonlySet<string> {
   const { s3, clusterSnapshots, deadManUrl } = env.dataPlane.backup;
   const urls = [env.alerts.destination, env.alerts.deadManUrl, deadManUrl];
   return new Set([
     ...urls.flatMap((url) => (typeof url === "object" ? [url.secret] : [])),
-    ...(needsToken(env.alerts) ? ["ALERT_TOKEN"] : []),
+    ...(needsAlertToken(env.alerts) ? ["ALERT_TOKEN"] : []),
     ...(s3 ? ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"] : []),
     ...(clusterSnapshots.consul.permitted ? ["CONSUL_SNAPSHOT_TOKEN"] : []),
   ]);
@@ -48,15 +48,16 @@ function neededBy(env: Environment): ReadonlySet<string> {
  * Result of reading a secret path: its contents, undefined if it does not exist, or "unreadable" if the token lacks
  * access.
  */
-export type AtPath = StoredSecret | undefined | "unreadable";
+export type PathReadResult = StoredSecret | undefined | "unreadable";
 
-const isNothing = (at: AtPath): boolean => at === undefined || (at !== "unreadable" && at.deleted === true);
+const isMissingOrDeleted = (at: PathReadResult): boolean =>
+  at === undefined || (at !== "unreadable" && at.deleted === true);
 
 /** Reads every path in the secret catalog from the store. */
-export async function readPaths(store: SecretStore): Promise<ReadonlyMap<string, AtPath>> {
+export async function readSecretPaths(store: SecretStore): Promise<ReadonlyMap<string, PathReadResult>> {
   const paths = [...new Set(SECRETS.map(({ path }) => path))].sort();
   const read = await Promise.all(
-    paths.map(async (path): Promise<readonly [string, AtPath]> => {
+    paths.map(async (path): Promise<readonly [string, PathReadResult]> => {
       try {
         return [path, await store.read(path)];
       } catch (error) {
@@ -68,16 +69,16 @@ export async function readPaths(store: SecretStore): Promise<ReadonlyMap<string,
   return new Map(read);
 }
 
-export function stateOf(env: Environment, paths: ReadonlyMap<string, AtPath>): SecretsState {
-  const needed = neededBy(env);
-  const values = valuesOf(paths);
+export function computeSecretsState(env: Environment, paths: ReadonlyMap<string, PathReadResult>): SecretsState {
+  const needed = secretsRequiredByFeatures(env);
+  const values = secretValuesByField(paths);
   const fieldState = (secret: Secret): FieldState => {
     const at = paths.get(secret.path);
     if (at === "unreadable") return "unreadable";
     const value = at?.fields[secret.field];
     if (value === undefined || value === "") return "missing";
     if (secret.origin !== "derived") return "present";
-    const { of, fits } = derivationOf(secret);
+    const { of, fits } = requireDerivation(secret);
     return of.some((field) => values[field] === undefined) || fits(value, env, values) ? "present" : "stale";
   };
   return {
@@ -95,14 +96,16 @@ export function stateOf(env: Environment, paths: ReadonlyMap<string, AtPath>): S
     ),
     missingPaths: [
       ...new Set(
-        SECRETS.filter(({ readers, path }) => readers.length > 0 && isNothing(paths.get(path))).map(({ path }) => path),
+        SECRETS.filter(({ readers, path }) => readers.length > 0 && isMissingOrDeleted(paths.get(path))).map(
+          ({ path }) => path,
+        ),
       ),
     ],
   };
 }
 
 /** Returns the readable, non-empty secret values by field. */
-export function valuesOf(paths: ReadonlyMap<string, AtPath>): Readonly<Record<string, string>> {
+export function secretValuesByField(paths: ReadonlyMap<string, PathReadResult>): Readonly<Record<string, string>> {
   return Object.fromEntries(
     SECRETS.flatMap(({ path, field }) => {
       const at = paths.get(path);
@@ -112,7 +115,7 @@ export function valuesOf(paths: ReadonlyMap<string, AtPath>): Readonly<Record<st
   );
 }
 
-export interface JobNeeds {
+export interface JobMissingSecrets {
   readonly job: JobName | "operator";
   /** Unavailable secrets that the job needs in order to start or work. */
   readonly lacks: readonly SecretState[];
@@ -124,7 +127,7 @@ export interface JobNeeds {
  * Groups the unavailable secrets by the job that reads them, or under "operator" if no job does. Jobs that lack nothing
  * are omitted.
  */
-export function needsOf({ secrets, jobs: deployed }: SecretsState): JobNeeds[] {
+export function missingSecretsByJob({ secrets, jobs: deployed }: SecretsState): JobMissingSecrets[] {
   const absent = secrets.filter(({ state }) => state !== "present");
   const jobs = [
     ...new Set(

@@ -1,9 +1,9 @@
 /** Formats the report of missing secrets. It never includes a value. */
 import { pluralize } from "../../command/format";
 import { secretLocation, secretStoreName, type StoreSettings } from "../../systems/secret-store";
-import { needsOf, type SecretsState, type SecretState } from "./state";
+import { missingSecretsByJob, type SecretsState, type SecretState } from "./state";
 
-const STATES = {
+const STATE_LABELS = {
   present: "there",
   missing: "missing",
   stale: "derived from a secret that has since changed",
@@ -14,7 +14,7 @@ const STATES = {
  * Returns the exit code of `secrets check`: 0 if all required secrets exist, 1 if any is missing or stale, otherwise 2
  * if any is unreadable.
  */
-export function exitCodeOf(state: SecretsState): 0 | 1 | 2 {
+export function secretsExitCode(state: SecretsState): 0 | 1 | 2 {
   const required = state.secrets.filter((secret) => secret.required);
   if (
     state.missingPaths.length > 0 ||
@@ -25,15 +25,15 @@ export function exitCodeOf(state: SecretsState): 0 | 1 | 2 {
 }
 
 /** Returns the command that creates or restores a missing secret. */
-function remedy({ secret: { field, path, origin } }: SecretState, { deletedPaths }: SecretsState): string {
+function fixCommand({ secret: { field, path, origin } }: SecretState, { deletedPaths }: SecretsState): string {
   return deletedPaths.get(path) ?? (origin === "operator" ? `gvfx secrets put ${field}` : "gvfx secrets init");
 }
 
-export function stateText(env: StoreSettings, state: SecretsState): string {
+export function formatSecretsState(env: StoreSettings, state: SecretsState): string {
   const line = (one: SecretState): string =>
-    `    ${one.secret.field.padEnd(24)} ${secretLocation(env, one.secret.path).padEnd(30)} ${STATES[one.state]}${one.state === "unreadable" ? "" : `: ${remedy(one, state)}`}`;
+    `    ${one.secret.field.padEnd(24)} ${secretLocation(env, one.secret.path).padEnd(30)} ${STATE_LABELS[one.state]}${one.state === "unreadable" ? "" : `: ${fixCommand(one, state)}`}`;
   const toCreate = state.missingPaths.filter((path) => !state.deletedPaths.has(path));
-  const needs = needsOf(state);
+  const needs = missingSecretsByJob(state);
   const there = state.secrets.filter((secret) => secret.state === "present").length;
   const lacking = state.secrets.filter((secret) => secret.required && secret.state !== "present").length;
   return [
@@ -55,8 +55,8 @@ export function stateText(env: StoreSettings, state: SecretsState): string {
       (path) => `  ${secretLocation(env, path)} is deleted and can be restored; its readers wait for it`,
     ),
     `${there} of ${pluralize(state.secrets.length, "secret")} are in ${secretStoreName(env)}; ` +
-      (exitCodeOf(state) === 0
+      (secretsExitCode(state) === 0
         ? "no required secret is missing"
-        : `${pluralize(lacking, "required secret")} ${exitCodeOf(state) === 1 ? "missing or stale" : "unreadable"}`),
+        : `${pluralize(lacking, "required secret")} ${secretsExitCode(state) === 1 ? "missing or stale" : "unreadable"}`),
   ].join("\n");
 }

@@ -6,7 +6,7 @@ import type { Environment } from "../../../environments/schema";
 import { computeAdminKey, decryptAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
 
 /** Generators for the secrets whose format another program dictates. */
-const FORMS: Readonly<Record<string, () => string>> = {
+const FORMAT_GENERATORS: Readonly<Record<string, () => string>> = {
   // The Convex backend requires 32 bytes, in hex.
   INSTANCE_SECRET: () => randomBytes(32).toString("hex"),
   MINIO_ROOT_USER: () => `gvfx-${randomBytes(6).toString("hex")}`,
@@ -16,11 +16,11 @@ const FORMS: Readonly<Record<string, () => string>> = {
 };
 
 /** Returns 192 random bits in hex, which needs no quoting in a shell, URL or connection string. */
-const random = (): string => randomBytes(24).toString("hex");
+const generateRandomSecret = (): string => randomBytes(24).toString("hex");
 
 /** Generates a new value for a secret whose origin is "generated". */
-export function generatedValue(field: string): string {
-  return (FORMS[field] ?? random)();
+export function generateSecretValue(field: string): string {
+  return (FORMAT_GENERATORS[field] ?? generateRandomSecret)();
 }
 
 interface Derivation {
@@ -51,7 +51,7 @@ const DERIVATIONS: Readonly<Record<string, Derivation>> = {
 };
 
 /** Returns the rule that computes a derived secret. @throws Error if none is defined */
-export function derivationOf({ field }: Pick<Secret, "field">): Derivation {
+export function requireDerivation({ field }: Pick<Secret, "field">): Derivation {
   const derivation = DERIVATIONS[field];
   if (!derivation)
     throw new Error(

@@ -4,13 +4,19 @@ import { Argument, Option, type Command } from "commander";
 import { containerAddress } from "../../../constructs/lab/names";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
-import { labAccess } from "../../systems/lab/credentials";
+import { readLabAccess } from "../../systems/lab/credentials";
 import { Engine } from "../../systems/docker";
 import { labMachines } from "../../systems/lab/machines";
 import { labClients } from "../../systems/lab/clients";
-import { ACTIONS, Breaker, DEFAULT_DELAY, type Action, type JobControl } from "./breaker";
-import { describeBroken } from "./ledger";
-import { CONSUL, NOMAD_SERVERS } from "./targets";
+import {
+  FAULT_ACTIONS,
+  FaultInjector,
+  DEFAULT_PACKET_DELAY,
+  type FaultAction,
+  type JobControl,
+} from "./fault-injector";
+import { describeFaultRecord } from "./ledger";
+import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "./targets";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseDuration } from "../../command/options";
@@ -19,17 +25,17 @@ import { requireLab } from "../../systems/connect";
 
 export interface BreakDependencies extends CommandIo {
   /** Creates the fault injector. @default uses the local Docker daemon */
-  readonly breaker?: (env: Environment, lab: Lab) => Breaker;
+  readonly breaker?: (env: Environment, lab: Lab) => FaultInjector;
 }
 
 /** Creates a fault injector for the local lab. */
-export function labBreaker(env: Environment, lab: Lab, engine = new Engine()): Breaker {
-  return new Breaker({
+export function createLabFaultInjector(env: Environment, lab: Lab, engine = new Engine()): FaultInjector {
+  return new FaultInjector({
     engine,
     machines: labMachines(env, lab),
     network: lab.network.name,
     toolImage: lab.images.node,
-    jobs: jobControl(env, lab),
+    jobs: createJobControl(env, lab),
     ...(lab.tailnet
       ? { operator: { tailnet: lab.tailnet.operator, container: containerAddress(lab, lab.tailnet.operator) } }
       : {}),
@@ -37,9 +43,9 @@ export function labBreaker(env: Environment, lab: Lab, engine = new Engine()): B
 }
 
 /** Returns job operations that connect to Nomad lazily, so that machine faults work without Nomad. */
-function jobControl(env: Environment, lab: Lab): JobControl {
+function createJobControl(env: Environment, lab: Lab): JobControl {
   const nomad = () => {
-    const client = labClients(env, lab, labAccess(env)).nomad;
+    const client = labClients(env, lab, readLabAccess(env)).nomad;
     if (!client) throw new Error("Nomad is not deployed, so no job can be found; bring the lab up with: npm run lab");
     return client;
   };
@@ -50,14 +56,14 @@ function jobControl(env: Environment, lab: Lab): JobControl {
 }
 
 export function registerBreak(lab: Command, environment: () => Environment, io: BreakDependencies = {}): void {
-  const { breaker = labBreaker } = io;
+  const { breaker = createLabFaultInjector } = io;
   lab
     .command("break")
     .description("stop, kill, pause, partition, slow down or restart machines or jobs")
-    .addArgument(new Argument("<action>", "the fault to inject").choices(ACTIONS))
+    .addArgument(new Argument("<action>", "the fault to inject").choices(FAULT_ACTIONS))
     .argument(
       "<name...>",
-      `machines, ${CONSUL} (all three servers), ${NOMAD_SERVERS} (partition only), or jobs (kill, pause, restart)`,
+      `machines, ${CONSUL_SERVERS_TARGET} (all three servers), ${NOMAD_SERVERS_TARGET} (partition only), or jobs (kill, pause, restart)`,
     )
     .addOption(
       new Option("--for <time>", "heal after this time, for example 30s, or on Ctrl-C").argParser(parseDuration),
@@ -65,14 +71,14 @@ export function registerBreak(lab: Command, environment: () => Environment, io: 
     .addOption(
       new Option("--delay <time>", "for slow: the delay per packet")
         .argParser(parseDuration)
-        .default(DEFAULT_DELAY, `${DEFAULT_DELAY}`),
+        .default(DEFAULT_PACKET_DELAY, `${DEFAULT_PACKET_DELAY}`),
     )
     .addHelpText("after", EXAMPLES)
     .action(
       createActionFactory(environment, io, { interrupt: {} })(
         async (
           { env, write, signal },
-          action: Action,
+          action: FaultAction,
           names: string[],
           { for: time, delay }: { readonly for?: Duration; readonly delay: Duration },
         ) => {
@@ -95,7 +101,7 @@ export function registerBreak(lab: Command, environment: () => Environment, io: 
 }
 
 export function registerHeal(lab: Command, environment: () => Environment, io: BreakDependencies = {}): void {
-  const { breaker = labBreaker } = io;
+  const { breaker = createLabFaultInjector } = io;
   const run = createActionFactory(environment, io);
   lab
     .command("heal")
@@ -108,7 +114,7 @@ export function registerHeal(lab: Command, environment: () => Environment, io: B
         const left = faults.ledger.read();
         if (healed.length === 0)
           write(`nothing ${names.length > 0 ? `of ${names.join(", ")} ` : ""}is recorded as broken`);
-        for (const entry of left) write(`still broken: ${describeBroken(entry)}`);
+        for (const entry of left) write(`still broken: ${describeFaultRecord(entry)}`);
         if (healed.length > 0) write("check the lab with: npm run gvfx -- lab status");
       }),
     );

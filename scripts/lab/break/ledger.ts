@@ -9,7 +9,7 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
 import { replaceFile } from "../../systems/replace-file";
-import { LARGEST_PACKET } from "./network";
+import { MAX_PACKET_BYTES } from "./network";
 
 /** Faults that last until they are healed, in the order in which they must be healed. */
 export const FAULTS = [
@@ -32,7 +32,7 @@ export const FAULTS = [
 ] as const;
 export type Fault = (typeof FAULTS)[number];
 
-const brokenSchema = z.object({
+const faultRecordSchema = z.object({
   fault: z.enum(FAULTS),
   /** Name of the affected machine or job. */
   name: z.string(),
@@ -45,19 +45,19 @@ const brokenSchema = z.object({
   /** Planned end of the fault. Informational. */
   until: z.iso.datetime().optional(),
 });
-export type Broken = z.output<typeof brokenSchema>;
+export type FaultRecord = z.output<typeof faultRecordSchema>;
 
-const ledgerSchema = z.object({ version: z.literal(1), broken: z.array(brokenSchema) });
+const ledgerSchema = z.object({ version: z.literal(1), broken: z.array(faultRecordSchema) });
 
 /** Age at which a ledger lock is assumed to be left by a crash. An update takes only milliseconds. */
-const LOCK_IS_STALE = Duration.seconds(5);
-const LOCK_RETRY = Duration.ms(20);
+const STALE_LOCK_AGE = Duration.seconds(5);
+const LOCK_RETRY_INTERVAL = Duration.ms(20);
 
-export class Ledger {
+export class FaultLedger {
   constructor(readonly file = ".gvfx/lab/broken.json") {}
 
   /** Returns the recorded faults. @throws Error when the file is not a valid ledger */
-  read(): Broken[] {
+  read(): FaultRecord[] {
     let text: string;
     try {
       text = readFileSync(this.file, "utf8");
@@ -76,18 +76,18 @@ export class Ledger {
   }
 
   /** Adds entries. An existing entry keeps its start time. */
-  async add(entries: readonly Broken[]): Promise<void> {
-    await this.change((all) => [...all, ...entries.filter((entry) => !all.some((other) => sameFault(other, entry)))]);
+  async add(entries: readonly FaultRecord[]): Promise<void> {
+    await this.change((all) => [...all, ...entries.filter((entry) => !all.some((other) => isSameFault(other, entry)))]);
   }
 
-  async remove(entry: Broken): Promise<void> {
-    await this.change((all) => all.filter((other) => !sameFault(other, entry)));
+  async remove(entry: FaultRecord): Promise<void> {
+    await this.change((all) => all.filter((other) => !isSameFault(other, entry)));
   }
 
-  private async change(how: (all: Broken[]) => Broken[]): Promise<void> {
+  private async change(how: (all: FaultRecord[]) => FaultRecord[]): Promise<void> {
     mkdirSync(dirname(this.file), { recursive: true });
     const lock = `${this.file}.lock`;
-    while (!take(lock)) await pause(LOCK_RETRY.milliseconds);
+    while (!tryAcquireLock(lock)) await pause(LOCK_RETRY_INTERVAL.milliseconds);
     try {
       replaceFile(this.file, `${JSON.stringify({ version: 1, broken: how(this.read()) }, null, 2)}\n`);
     } finally {
@@ -96,12 +96,12 @@ export class Ledger {
   }
 }
 
-export function sameFault(a: Broken, b: Broken): boolean {
+export function isSameFault(a: FaultRecord, b: FaultRecord): boolean {
   return a.fault === b.fault && a.container === b.container && a.within === b.within;
 }
 
 /** Describes a fault for display, such as "server-1 is paused since 21:03:10". */
-export function describeBroken({ fault, name, container, within, since, until }: Broken): string {
+export function describeFaultRecord({ fault, name, container, within, since, until }: FaultRecord): string {
   const state: Readonly<Record<Fault, string>> = {
     stop: "is stopped",
     kill: "is down (killed)",
@@ -115,7 +115,7 @@ export function describeBroken({ fault, name, container, within, since, until }:
     "crash-nomad": "has lost its Nomad agent",
     "crash-engine": "has lost its Docker daemon",
     "relay-only": "reaches its peers only through the relay",
-    "small-packets": `loses packets of more than ${LARGEST_PACKET} bytes`,
+    "small-packets": `loses packets of more than ${MAX_PACKET_BYTES} bytes`,
     "expire-key": "has an expired tailnet key",
     untag: "has lost its tailnet tags",
     "task-pause": `has a paused task (${container}${within ? ` in ${within}` : ""})`,
@@ -123,7 +123,7 @@ export function describeBroken({ fault, name, container, within, since, until }:
   return `${name} ${state[fault]} since ${since}${until ? `, to be healed at ${until}` : ""}`;
 }
 
-function take(lock: string): boolean {
+function tryAcquireLock(lock: string): boolean {
   try {
     mkdirSync(lock);
     return true;
@@ -131,7 +131,7 @@ function take(lock: string): boolean {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
   }
   try {
-    if (Date.now() - statSync(lock).mtimeMs > LOCK_IS_STALE.milliseconds) rmdirSync(lock);
+    if (Date.now() - statSync(lock).mtimeMs > STALE_LOCK_AGE.milliseconds) rmdirSync(lock);
   } catch {
     // The lock's owner removed it first.
   }

@@ -12,10 +12,10 @@ export const PARTITION_CHAIN = "GVFX-PARTITION";
 export const QUORUM_CHAIN = "GVFX-QUORUM";
 
 /** iptables chains that block only a machine's Consul traffic, or only its Nomad traffic. */
-export const CUT_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
-export type CutCluster = keyof typeof CUT_CHAINS;
+export const CLUSTER_BLOCK_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
+export type BlockedCluster = keyof typeof CLUSTER_BLOCK_CHAINS;
 /** Port ranges to block: Consul's RPC, gossip, HTTP and gRPC; Nomad's HTTP, RPC and gossip. */
-const CUT_PORTS: Readonly<Record<CutCluster, readonly string[]>> = {
+const BLOCKED_PORT_RANGES: Readonly<Record<BlockedCluster, readonly string[]>> = {
   consul: ["8300:8302", "8500:8503"],
   nomad: [`${CLUSTER_PORTS.nomadHttp}:${CLUSTER_PORTS.nomadSerf}`],
 };
@@ -23,15 +23,15 @@ const CUT_PORTS: Readonly<Record<CutCluster, readonly string[]>> = {
 /** iptables chain that forces traffic between peers through the tailnet's relay, as a strict firewall would. */
 export const RELAY_CHAIN = "GVFX-RELAY";
 /** iptables chain that silently drops large packets, simulating a path MTU black hole. */
-export const SMALL_CHAIN = "GVFX-SMALL";
+export const MTU_BLACK_HOLE_CHAIN = "GVFX-SMALL";
 /**
  * Packets above this size in bytes are dropped. A full WireGuard packet in a tailnet has 1,340 bytes; handshakes still
  * pass.
  */
-export const LARGEST_PACKET = 1_200;
+export const MAX_PACKET_BYTES = 1_200;
 
 /** Built-in chains to hook into. Tasks' packets traverse FORWARD; agents' packets traverse INPUT and OUTPUT. */
-const HOOKS = ["INPUT", "OUTPUT", "FORWARD"];
+const BUILT_IN_CHAINS = ["INPUT", "OUTPUT", "FORWARD"];
 const NETEM_MISSING = "gvfx: no netem";
 
 /**
@@ -40,7 +40,7 @@ const NETEM_MISSING = "gvfx: no netem";
  */
 export function partitionScript({ address, prefixLength, gateway }: ContainerNetwork): string {
   const subnet = `${address}/${prefixLength}`;
-  return cut(PARTITION_CHAIN, subnet, [
+  return installChainScript(PARTITION_CHAIN, subnet, [
     `-s ${gateway} -j RETURN`,
     `-d ${gateway} -j RETURN`,
     `-i "$device" -s ${subnet} -j DROP`,
@@ -52,9 +52,9 @@ export function partitionScript({ address, prefixLength, gateway }: ContainerNet
  * Returns a script that drops RPC and gossip between Nomad servers. Other traffic, including that of their own clients,
  * is unaffected.
  */
-export function quorumScript({ address, prefixLength }: ContainerNetwork, peers: readonly string[]): string {
+export function blockNomadPeersScript({ address, prefixLength }: ContainerNetwork, peers: readonly string[]): string {
   const ports = `${CLUSTER_PORTS.nomadRpc}:${CLUSTER_PORTS.nomadSerf}`;
-  return cut(
+  return installChainScript(
     QUORUM_CHAIN,
     `${address}/${prefixLength}`,
     peers.flatMap((peer) =>
@@ -72,11 +72,14 @@ export function quorumScript({ address, prefixLength }: ContainerNetwork, peers:
  * Returns a script that drops traffic with other machines on the Consul or Nomad ports. Local programs still reach the
  * agent, and the operator still reaches published ports.
  */
-export function cutScript({ address, prefixLength, gateway }: ContainerNetwork, cluster: CutCluster): string {
-  return cut(CUT_CHAINS[cluster], `${address}/${prefixLength}`, [
+export function blockClusterPortsScript(
+  { address, prefixLength, gateway }: ContainerNetwork,
+  cluster: BlockedCluster,
+): string {
+  return installChainScript(CLUSTER_BLOCK_CHAINS[cluster], `${address}/${prefixLength}`, [
     `-s ${gateway} -j RETURN`,
     `-d ${gateway} -j RETURN`,
-    ...CUT_PORTS[cluster].flatMap((ports) =>
+    ...BLOCKED_PORT_RANGES[cluster].flatMap((ports) =>
       ["tcp", "udp"].flatMap((protocol) =>
         ["sport", "dport"].flatMap((end) => [
           `-i "$device" -p ${protocol} --${end} ${ports} -j DROP`,
@@ -88,39 +91,47 @@ export function cutScript({ address, prefixLength, gateway }: ContainerNetwork, 
 }
 
 /** Returns a script that drops direct peer traffic, which is UDP. The relay uses TCP. */
-export function relayScript({ address, prefixLength }: ContainerNetwork): string {
-  return cut(RELAY_CHAIN, `${address}/${prefixLength}`, [`-i "$device" -p udp -j DROP`, `-o "$device" -p udp -j DROP`]);
+export function forceRelayScript({ address, prefixLength }: ContainerNetwork): string {
+  return installChainScript(RELAY_CHAIN, `${address}/${prefixLength}`, [
+    `-i "$device" -p udp -j DROP`,
+    `-o "$device" -p udp -j DROP`,
+  ]);
 }
 
-export function smallPacketsScript({ address, prefixLength }: ContainerNetwork): string {
-  const large = `-m length --length ${LARGEST_PACKET + 1}: -j DROP`;
-  return cut(SMALL_CHAIN, `${address}/${prefixLength}`, [`-i "$device" ${large}`, `-o "$device" ${large}`]);
+export function dropLargePacketsScript({ address, prefixLength }: ContainerNetwork): string {
+  const large = `-m length --length ${MAX_PACKET_BYTES + 1}: -j DROP`;
+  return installChainScript(MTU_BLACK_HOLE_CHAIN, `${address}/${prefixLength}`, [
+    `-i "$device" ${large}`,
+    `-o "$device" ${large}`,
+  ]);
 }
 
-function cut(chain: string, subnet: string, rules: readonly string[]): string {
+function installChainScript(chain: string, subnet: string, rules: readonly string[]): string {
   return [
     "set -eu",
-    deviceOf(subnet),
+    findInterfaceScript(subnet),
     `iptables -w -N ${chain} 2>/dev/null || iptables -w -F ${chain}`,
     ...rules.map((rule) => `iptables -w -A ${chain} ${rule}`),
-    ...HOOKS.map((hook) => `iptables -w -C ${hook} -j ${chain} 2>/dev/null || iptables -w -I ${hook} 1 -j ${chain}`),
+    ...BUILT_IN_CHAINS.map(
+      (hook) => `iptables -w -C ${hook} -j ${chain} 2>/dev/null || iptables -w -I ${hook} 1 -j ${chain}`,
+    ),
   ].join("\n");
 }
 
 /** Returns a script that removes an iptables chain, if it exists. */
-export function uncutScript(chain: string): string {
+export function removeChainScript(chain: string): string {
   return [
     "set -eu",
-    ...HOOKS.map((hook) => `while iptables -w -D ${hook} -j ${chain} 2>/dev/null; do :; done`),
+    ...BUILT_IN_CHAINS.map((hook) => `while iptables -w -D ${hook} -j ${chain} 2>/dev/null; do :; done`),
     `if iptables -w -F ${chain} 2>/dev/null; then iptables -w -X ${chain}; fi`,
   ].join("\n");
 }
 
 /** Returns a script that delays every outgoing packet, and therefore every response. */
-export function slowScript({ address, prefixLength }: ContainerNetwork, delay: Duration): string {
+export function addDelayScript({ address, prefixLength }: ContainerNetwork, delay: Duration): string {
   return [
     "set -eu",
-    deviceOf(`${address}/${prefixLength}`),
+    findInterfaceScript(`${address}/${prefixLength}`),
     `said=$(tc qdisc replace dev "$device" root netem delay ${delay.milliseconds}ms 2>&1) && exit 0`,
     `case $said in *"qdisc kind is unknown"*) echo '${NETEM_MISSING}' >&2 ;; *) echo "$said" >&2 ;; esac`,
     "exit 1",
@@ -128,10 +139,10 @@ export function slowScript({ address, prefixLength }: ContainerNetwork, delay: D
 }
 
 /** Returns a script that removes the packet delay, if there is one. */
-export function unslowScript({ address, prefixLength }: ContainerNetwork): string {
+export function removeDelayScript({ address, prefixLength }: ContainerNetwork): string {
   return [
     "set -eu",
-    deviceOf(`${address}/${prefixLength}`),
+    findInterfaceScript(`${address}/${prefixLength}`),
     `if tc qdisc show dev "$device" root | grep -q netem; then tc qdisc del dev "$device" root; fi`,
   ].join("\n");
 }
@@ -142,7 +153,7 @@ export function lacksNetem(message: string): boolean {
 }
 
 /** Returns shell code that sets $device to the network interface with an address in the subnet. */
-function deviceOf(subnet: string): string {
+function findInterfaceScript(subnet: string): string {
   return [
     `device=$(ip -4 -o address show to ${subnet} | awk 'NR == 1 { print $2 }')`,
     `[ -n "$device" ] || { echo "no interface has an address in ${subnet}" >&2; exit 1; }`,

@@ -7,7 +7,7 @@ import type { CommandIo } from "../../command/io";
 import { parsePositiveNumber, parseRatio } from "../../command/options";
 import { EXIT } from "../../command/exit-codes";
 import { startLoad } from "./generator";
-import { textResult } from "./tally";
+import { formatLoadResult } from "./tally";
 
 interface LoadFlags {
   readonly url: string;
@@ -46,7 +46,7 @@ export function registerLoad(lab: Command, environment: () => Environment, io: C
           signal,
         });
         const result = await done;
-        printResult(result, () => textResult(result));
+        printResult(result, () => formatLoadResult(result));
         return result.failed > 0 || result.sent === 0 ? EXIT.failed : EXIT.ok;
       }),
     );

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import http from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
-import { Tally, type FailureKind, type LoadResult } from "./tally";
+import { RequestTally, type FailureKind, type LoadResult } from "./tally";
 
 export interface LoadOptions {
   /** Base URL of the service, such as "http://127.0.0.1:18787". */
@@ -28,26 +28,35 @@ export interface LoadOptions {
 }
 
 /** Default request timeout: far longer than a user would wait, and shorter than the gateway's timeout. */
-const ANSWER_TIMEOUT = Duration.seconds(10);
+const DEFAULT_RESPONSE_TIMEOUT = Duration.seconds(10);
 /**
  * Idle time after which a connection is not reused. The gateway closes idle connections after 30 s, and a request could
  * race with that.
  */
-const IDLE_CONNECTION = Duration.seconds(10);
+const IDLE_CONNECTION_TIMEOUT = Duration.seconds(10);
 /** Shortest pause between batches of requests. Timers are inaccurate below one millisecond. */
-const SLICE_MS = 2;
-const MAX_DETAIL = 160;
+const MIN_SEND_INTERVAL_MS = 2;
+const MAX_DETAIL_LENGTH = 160;
 
 /** A running load test: its ID, its final result, and its result so far. */
-export interface Load {
+export interface RunningLoadTest {
   readonly run: string;
   readonly done: Promise<LoadResult>;
-  readonly soFar: () => LoadResult;
+  readonly currentResult: () => LoadResult;
 }
 
 /** Starts sending requests at a constant rate. */
-export function startLoad(options: LoadOptions): Load {
-  const { url, rate, duration, reads = ["/health"], write, token, timeout = ANSWER_TIMEOUT, signal } = options;
+export function startLoad(options: LoadOptions): RunningLoadTest {
+  const {
+    url,
+    rate,
+    duration,
+    reads = ["/health"],
+    write,
+    token,
+    timeout = DEFAULT_RESPONSE_TIMEOUT,
+    signal,
+  } = options;
   const target = new URL(url);
   if (target.protocol !== "http:")
     throw new Error(
@@ -58,24 +67,24 @@ export function startLoad(options: LoadOptions): Load {
       "a load needs a rate above 0 requests a second and a path to read; for example --rate 200 --read /health",
     );
   const run = `load-${randomBytes(4).toString("hex")}`;
-  const tally = new Tally(run, rate);
-  const agent = new http.Agent({ keepAlive: true, timeout: IDLE_CONNECTION.milliseconds, scheduling: "lifo" });
+  const tally = new RequestTally(run, rate);
+  const agent = new http.Agent({ keepAlive: true, timeout: IDLE_CONNECTION_TIMEOUT.milliseconds, scheduling: "lifo" });
   const began = performance.now();
   const now = (): number => performance.now() - began;
   const limit = duration ? Math.round((rate * duration.milliseconds) / 1_000) : Infinity;
-  const underWay = new Set<Promise<void>>();
+  const inFlight = new Set<Promise<void>>();
   // Cap the requests in flight at rate × timeout. More occur only when this machine falls behind, and would exhaust its
   // file descriptors.
-  const most = Math.ceil((rate * timeout.milliseconds) / 1_000);
+  const maxInFlight = Math.ceil((rate * timeout.milliseconds) / 1_000);
 
   const send = async (n: number): Promise<void> => {
     const id = `${run}-${n + 1}`;
     const dueMs = (n * 1_000) / rate;
-    const isWrite = write !== undefined && isDue(n, write.share);
+    const isWrite = write !== undefined && isInShare(n, write.share);
     const body = isWrite ? JSON.stringify(write.body(id)) : undefined;
     const method = isWrite ? "POST" : "GET";
     const sentMs = now();
-    const failure = await once({
+    const failure = await sendOnce({
       target,
       path: isWrite ? write.path : reads[n % reads.length],
       method,
@@ -89,27 +98,33 @@ export function startLoad(options: LoadOptions): Load {
 
   const sendAll = async (): Promise<LoadResult> => {
     for (let n = 0; n < limit && !signal?.aborted;) {
-      for (const due = Math.min(limit, Math.floor((now() * rate) / 1_000) + 1); n < due && underWay.size < most; n++) {
-        const sent = send(n).finally(() => underWay.delete(sent));
-        underWay.add(sent);
+      for (
+        const due = Math.min(limit, Math.floor((now() * rate) / 1_000) + 1);
+        n < due && inFlight.size < maxInFlight;
+        n++
+      ) {
+        const sent = send(n).finally(() => inFlight.delete(sent));
+        inFlight.add(sent);
       }
       if (n < limit)
-        await pause(Math.max(SLICE_MS, (n * 1_000) / rate - now()), undefined, { signal }).catch(() => undefined);
+        await pause(Math.max(MIN_SEND_INTERVAL_MS, (n * 1_000) / rate - now()), undefined, { signal }).catch(
+          () => undefined,
+        );
     }
     const ended = now();
-    await Promise.all(underWay);
+    await Promise.all(inFlight);
     agent.destroy();
     return tally.result(ended / 1_000);
   };
-  return { run, done: sendAll(), soFar: () => tally.result(now() / 1_000) };
+  return { run, done: sendAll(), currentResult: () => tally.result(now() / 1_000) };
 }
 
 /** Whether request number `n` falls in an evenly spread share of all requests. For 30 %, three of any ten do. */
-export function isDue(n: number, share: number): boolean {
+export function isInShare(n: number, share: number): boolean {
   return Math.floor((n + 1) * share + 1e-9) > Math.floor(n * share + 1e-9);
 }
 
-interface OneRequest {
+interface LoadRequest {
   readonly target: URL;
   readonly path: string;
   readonly method: string;
@@ -120,7 +135,7 @@ interface OneRequest {
 }
 
 /** Sends one request without retrying. Returns the failure, or undefined on success. */
-function once({
+function sendOnce({
   target,
   path,
   method,
@@ -128,7 +143,7 @@ function once({
   agent,
   timeout,
   headers,
-}: OneRequest): Promise<{ kind: FailureKind; detail: string } | undefined> {
+}: LoadRequest): Promise<{ kind: FailureKind; detail: string } | undefined> {
   return new Promise((settle) => {
     let timedOut = false;
     const request = http.request({
@@ -156,21 +171,24 @@ function once({
     const broken = (error: Error & { readonly code?: string }): void =>
       end({
         kind: timedOut ? "timeout" : "connection",
-        detail: [error.code, error.message].filter(Boolean).join(" ").slice(0, MAX_DETAIL),
+        detail: [error.code, error.message].filter(Boolean).join(" ").slice(0, MAX_DETAIL_LENGTH),
       });
     request.on("error", broken);
     request.once("response", (response) => {
       let text = "";
       response
         .setEncoding("utf8")
-        .on("data", (part: string) => (text.length < MAX_DETAIL ? (text += part) : undefined));
+        .on("data", (part: string) => (text.length < MAX_DETAIL_LENGTH ? (text += part) : undefined));
       response.on("error", broken);
       response.once("end", () => {
         const { statusCode = 0 } = response;
         end(
           statusCode >= 200 && statusCode < 300
             ? undefined
-            : { kind: "status", detail: `${statusCode} ${text.replaceAll(/\s+/g, " ").trim().slice(0, MAX_DETAIL)}` },
+            : {
+                kind: "status",
+                detail: `${statusCode} ${text.replaceAll(/\s+/g, " ").trim().slice(0, MAX_DETAIL_LENGTH)}`,
+              },
         );
       });
     });

@@ -6,7 +6,7 @@ import { percentile } from "../../command/collections";
 export type FailureKind = "connection" | "timeout" | "status";
 
 /** The outcome of one request. Times are in milliseconds since the load test began. */
-export interface Outcome {
+export interface RequestOutcome {
   readonly id: string;
   readonly method: "GET" | "POST";
   /** Scheduled send time. Latency is measured from here, so that it includes the sender's own delay. */
@@ -17,13 +17,13 @@ export interface Outcome {
   readonly failure?: { readonly kind: FailureKind; readonly detail: string };
 }
 
-export interface Count {
+export interface RequestCounts {
   readonly sent: number;
   readonly ok: number;
   readonly failed: number;
 }
 
-export interface LoadResult extends Count {
+export interface LoadResult extends RequestCounts {
   /** ID of the load test, which prefixes every request's `x-request-id`. */
   readonly run: string;
   readonly seconds: number;
@@ -33,7 +33,7 @@ export interface LoadResult extends Count {
    * Number of requests sent more than `LATE_MS` behind schedule, which means that the sender could not keep the rate.
    */
   readonly late: number;
-  readonly byMethod: Readonly<Record<"GET" | "POST", Count>>;
+  readonly byMethod: Readonly<Record<"GET" | "POST", RequestCounts>>;
   readonly byKind: Readonly<Record<FailureKind, number>>;
   /**
    * Latency of successful requests in milliseconds, from scheduled send time to response. Undefined if none succeeded.
@@ -55,17 +55,17 @@ export interface LoadResult extends Count {
  */
 export const LATE_MS = 20;
 /** Number of failures listed individually; enough to show a pattern. */
-const FIRST_FAILURES = 20;
+const MAX_LISTED_FAILURES = 20;
 
-export class Tally {
-  private readonly outcomes: Outcome[] = [];
+export class RequestTally {
+  private readonly outcomes: RequestOutcome[] = [];
 
   constructor(
     private readonly run: string,
     private readonly rate: number,
   ) {}
 
-  add(outcome: Outcome): void {
+  add(outcome: RequestOutcome): void {
     this.outcomes.push(outcome);
   }
 
@@ -76,7 +76,7 @@ export class Tally {
       .filter(({ failure }) => !failure)
       .map(({ dueMs, endMs }) => endMs - dueMs)
       .sort((a, b) => a - b);
-    const count = (some: readonly Outcome[]): Count => ({
+    const count = (some: readonly RequestOutcome[]): RequestCounts => ({
       sent: some.length,
       ok: some.filter(({ failure }) => !failure).length,
       failed: some.filter(({ failure }) => failure).length,
@@ -102,7 +102,7 @@ export class Tally {
               p99: percentile(latencies, 99),
               max: latencies[latencies.length - 1],
             },
-      firstFailures: failures.slice(0, FIRST_FAILURES).map(({ id, method, dueMs, failure }) => ({
+      firstFailures: failures.slice(0, MAX_LISTED_FAILURES).map(({ id, method, dueMs, failure }) => ({
         id,
         method,
         atSeconds: dueMs / 1_000,
@@ -113,7 +113,7 @@ export class Tally {
   }
 }
 
-export function textResult(result: LoadResult): string {
+export function formatLoadResult(result: LoadResult): string {
   const { run, seconds, rate, sent, ok, failed, late, byMethod, byKind, latency, firstFailures } = result;
   const ms = (value: number): string => `${value.toFixed(value < 10 ? 1 : 0)} ms`;
   return [

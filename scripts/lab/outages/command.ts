@@ -2,8 +2,16 @@
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
-import { OUTAGES, outageTable, passed, runOutage, type Outage, type OutageResult, type OutageSources } from "./outage";
-import { labOutageSources } from "./sources";
+import {
+  OUTAGES,
+  formatOutageTable,
+  hasOutagePassed,
+  runOutage,
+  type Outage,
+  type OutageResult,
+  type OutageOperations,
+} from "./outage";
+import { createLabOutageOperations } from "./operations";
 import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parsePositiveNumber, parseSubset } from "../../command/options";
@@ -12,11 +20,11 @@ import { requireLab } from "../../systems/connect";
 
 export interface OutagesDependencies extends CommandIo {
   /** Creates the operations that an outage test runs against. @default the local lab */
-  readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageSources>;
+  readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageOperations>;
 }
 
 export function registerOutages(lab: Command, environment: () => Environment, io: OutagesDependencies = {}): void {
-  const { sources = labOutageSources } = io;
+  const { sources = createLabOutageOperations } = io;
   lab
     .command("outages")
     .description("take down Consul, OpenBao and Nomad's quorum in turn, and check that tasks keep running")
@@ -48,15 +56,15 @@ export function registerOutages(lab: Command, environment: () => Environment, io
           for (const outage of outages)
             if (!signal.aborted)
               results.push(await runOutage(outage, Duration.ms(Math.round(minutes * 60_000)), seen, signal));
-          const all = results.every(passed);
-          printResult({ passed: all, results }, () => `\n${outageTable(results)}${details(results)}`);
+          const all = results.every(hasOutagePassed);
+          printResult({ passed: all, results }, () => `\n${formatOutageTable(results)}${formatOutageDetails(results)}`);
           return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
         },
       ),
     );
 }
 
-function details(results: readonly OutageResult[]): string {
+function formatOutageDetails(results: readonly OutageResult[]): string {
   const lines = results.flatMap(({ outage, restarted, firstFailures, problems }) => [
     ...restarted.map(({ task, afterSeconds }) => `${outage}: ${task} was restarted after ${afterSeconds.toFixed(0)} s`),
     ...firstFailures.map(

@@ -4,7 +4,7 @@
  */
 import { Duration } from "../../../contracts/units";
 import type { LoadResult } from "../load/tally";
-import { isWell, type LabStatus } from "../status/report";
+import { isLabHealthy, type LabStatus } from "../status/report";
 
 export const OUTAGES = ["consul", "openbao", "nomad-servers"] as const;
 export type Outage = (typeof OUTAGES)[number];
@@ -17,14 +17,14 @@ export interface TaskContainer {
 }
 
 /** The lab operations that an outage test uses. */
-export interface OutageSources {
+export interface OutageOperations {
   readonly status: () => Promise<LabStatus>;
   /** Containers of the tasks that should always run. */
   readonly tasks: () => Promise<readonly TaskContainer[]>;
   /** Returns the IDs of all containers now running on the nodes. */
   readonly running: () => Promise<ReadonlySet<string>>;
-  readonly takeAway: (outage: Outage) => Promise<void>;
-  readonly bringBack: (outage: Outage) => Promise<void>;
+  readonly startOutage: (outage: Outage) => Promise<void>;
+  readonly endOutage: (outage: Outage) => Promise<void>;
   /** Sends light traffic until the signal is aborted. */
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
   /** Returns the time of the latest scheduled retry of any Nomad template, in epoch milliseconds. */
@@ -51,19 +51,19 @@ export interface OutageResult {
  * Interval between checks of the running containers. No restart is missed, because a replacement container has a new
  * ID.
  */
-const SAMPLE_EVERY = Duration.seconds(5);
+const SAMPLE_INTERVAL = Duration.seconds(5);
 /**
  * How long the lab must stay healthy to count as recovered. A health check that is about to fail does so within its
  * interval plus its timeout.
  */
-const STAYS_WELL = Duration.seconds(10);
+const MIN_HEALTHY_TIME = Duration.seconds(10);
 /**
  * Time allowed for recovery: twice the longest backoff between template retries (Nomad's default is one minute), plus
  * time for their effects.
  */
-export const WELL_WITHIN = Duration.minutes(3);
+export const RECOVERY_TIMEOUT = Duration.minutes(3);
 /** Time allowed for one template retry, equal to the time that a connection may take. */
-const ATTEMPT_TAKES = Duration.seconds(3);
+const TEMPLATE_RETRY_DURATION = Duration.seconds(3);
 
 /**
  * Runs one outage, and reports task restarts, failed requests and recovery time.
@@ -73,12 +73,12 @@ const ATTEMPT_TAKES = Duration.seconds(3);
 export async function runOutage(
   outage: Outage,
   lasts: Duration,
-  sources: OutageSources,
+  sources: OutageOperations,
   signal?: AbortSignal,
 ): Promise<OutageResult> {
   const { write, now } = sources;
   const before = await sources.status();
-  if (!isWell(before))
+  if (!isLabHealthy(before))
     throw new Error(
       `the lab is unhealthy, so an outage would show nothing: ${before.problems.map(({ what }) => what).join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
@@ -106,18 +106,18 @@ export async function runOutage(
   let healedAt = began;
   try {
     try {
-      await sources.takeAway(outage);
+      await sources.startOutage(outage);
       write(`${outage}: down for ${lasts}; ${tasks.length} tasks are watched`);
       while (now() - began < lasts.milliseconds && !signal?.aborted) {
-        await sources.wait(SAMPLE_EVERY, signal);
+        await sources.wait(SAMPLE_INTERVAL, signal);
         await sample();
       }
     } finally {
-      await sources.bringBack(outage);
+      await sources.endOutage(outage);
       healedAt = now();
       write(`${outage}: back after ${((healedAt - began) / 1_000).toFixed(0)} s`);
     }
-    ({ wellAt, problems } = await untilWell(healedAt, sources, signal));
+    ({ wellAt, problems } = await waitUntilRecovered(healedAt, sources, signal));
     await sample();
   } finally {
     stop.abort();
@@ -142,9 +142,9 @@ export async function runOutage(
  * Waits until the lab stays healthy and no template retry is pending. Returns when it became healthy, or the remaining
  * problems.
  */
-async function untilWell(
+async function waitUntilRecovered(
   healedAt: number,
-  { status, lastTemplateRetry, now, wait, write }: OutageSources,
+  { status, lastTemplateRetry, now, wait, write }: OutageOperations,
   signal?: AbortSignal,
 ): Promise<{ wellAt: number | undefined; problems: readonly string[] }> {
   let since: number | undefined;
@@ -155,11 +155,11 @@ async function untilWell(
     problems = seen.problems.map(({ what }) => what);
     if (problems.length > 0) since = undefined;
     else since ??= at;
-    const rendered = retry === undefined || at > retry + ATTEMPT_TAKES.milliseconds;
-    if (since !== undefined && rendered && at - since >= STAYS_WELL.milliseconds)
+    const rendered = retry === undefined || at > retry + TEMPLATE_RETRY_DURATION.milliseconds;
+    if (since !== undefined && rendered && at - since >= MIN_HEALTHY_TIME.milliseconds)
       return { wellAt: Math.max(since, retry ?? 0), problems: [] };
     if (problems.length === 0 && !rendered) problems = ["templates still wait for another attempt"];
-    if (at - healedAt > WELL_WITHIN.plus(STAYS_WELL).milliseconds) break;
+    if (at - healedAt > RECOVERY_TIMEOUT.plus(MIN_HEALTHY_TIME).milliseconds) break;
     await wait(Duration.seconds(1), signal);
   }
   write(`unhealthy: ${problems.join("; ") || "interrupted"}`);
@@ -167,12 +167,12 @@ async function untilWell(
 }
 
 /** Whether no task restarted and the lab recovered in time. Failed requests are reported, but do not fail the test. */
-export function passed({ restarted, secondsUntilWell }: OutageResult): boolean {
-  return restarted.length === 0 && secondsUntilWell !== undefined && secondsUntilWell <= WELL_WITHIN.seconds;
+export function hasOutagePassed({ restarted, secondsUntilWell }: OutageResult): boolean {
+  return restarted.length === 0 && secondsUntilWell !== undefined && secondsUntilWell <= RECOVERY_TIMEOUT.seconds;
 }
 
 /** Formats the outage results as a Markdown table, for docs/guides/lab.md. */
-export function outageTable(results: readonly OutageResult[]): string {
+export function formatOutageTable(results: readonly OutageResult[]): string {
   return [
     "| down | minutes | tasks restarted | failed requests | seconds until healthy |",
     "|---|---|---|---|---|",

@@ -2,19 +2,19 @@
 import type { Environment, Lab } from "../../../environments/schema";
 import { connect } from "../../systems/connect";
 import { platformSources } from "../../health/status/sources";
-import { lookAtPlatform } from "../../health/status/look";
-import type { PlatformSeen } from "../../health/status/report";
+import { observePlatform } from "../../health/status/observation";
+import type { ObservedPlatform } from "../../health/status/report";
 import { Engine, type ContainerState } from "../../systems/docker";
-import { stackOutputs } from "../../systems/lab/credentials";
-import { Ledger } from "../break/ledger";
+import { readStackOutputs } from "../../systems/lab/credentials";
+import { FaultLedger } from "../break/ledger";
 import { labMachines, type Machine } from "../../systems/lab/machines";
-import { labStatus, type LabStatus, type MachineStatus } from "./report";
+import { deriveLabStatus, type LabStatus, type MachineStatus } from "./report";
 
 export interface StatusSources {
   /** Docker client. @default the local Docker daemon */
   readonly engine?: Engine;
   /** Record of the injected faults. @default .gvfx/lab/broken.json */
-  readonly ledger?: Ledger;
+  readonly ledger?: FaultLedger;
 }
 
 /**
@@ -24,23 +24,23 @@ export interface StatusSources {
 export async function collectStatus(
   env: Environment,
   lab: Lab,
-  { engine = new Engine(), ledger = new Ledger() }: StatusSources = {},
+  { engine = new Engine(), ledger = new FaultLedger() }: StatusSources = {},
 ): Promise<LabStatus> {
-  const isUp = stackOutputs(env, "lab") !== undefined;
+  const isUp = readStackOutputs(env, "lab") !== undefined;
   const machines = labMachines(env, lab);
   const [states, platform] = await Promise.all([
     engine.inspect(machines.map(({ container }) => container)),
-    isUp ? lookAtPlatform(platformSources(connect(env, {}, undefined, engine))) : notUp(env),
+    isUp ? observePlatform(platformSources(connect(env, {}, undefined, engine))) : stoppedLabObservation(env),
   ]);
   const ofMachine = new Map(states.map((state) => [state.name, state]));
-  return labStatus({
+  return deriveLabStatus({
     ...platform,
     machines: machines.map((machine) => machineStatus(machine, ofMachine.get(machine.container))),
     broken: ledger.read(),
   });
 }
 
-function notUp(env: Environment): PlatformSeen {
+function stoppedLabObservation(env: Environment): ObservedPlatform {
   const unseen = { error: "the lab is not up" };
   return {
     nomad: unseen,

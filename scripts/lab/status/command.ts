@@ -5,11 +5,11 @@ import { createActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT } from "../../command/exit-codes";
-import { claimProblems, readClaims, type ClaimsSeen } from "../../health/status/claims";
+import { claimProblems, readClaims, type ObservedClaims } from "../../health/status/claims";
 import { connect, commandHints, requireLab } from "../../systems/connect";
 import { collectStatus } from "./collect";
-import { isWell, type LabStatus } from "./report";
-import { textStatus } from "./text";
+import { isLabHealthy, type LabStatus } from "./report";
+import { formatLabStatus } from "./text";
 
 export interface StatusDependencies extends CommandIo {
   /** Collects the status. @default queries Docker, Consul, OpenBao and Nomad */
@@ -20,7 +20,7 @@ export interface StatusDependencies extends CommandIo {
  * Returns the lab's status together with operators' claims. Drills call `collectStatus` instead, because claims must
  * not affect their wait for a healthy platform.
  */
-async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ClaimsSeen>> {
+async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ObservedClaims>> {
   const status = await collectStatus(env, lab);
   // An unreachable Consul is already among the problems.
   if ("error" in status.consul) return status;
@@ -43,8 +43,8 @@ export function registerStatus(lab: Command, environment: () => Environment, io:
             "this lab's platform is deployed from its laptop, which alone has the state and the tokens.\nFix: check its status on that machine (docs/guides/lab.md#existing-machines)",
           );
         const status = await collect(env, requireLab(env));
-        printResult(status, () => textStatus(status));
-        return isWell(status) ? EXIT.ok : EXIT.failed;
+        printResult(status, () => formatLabStatus(status));
+        return isLabHealthy(status) ? EXIT.ok : EXIT.failed;
       }),
     );
 }

@@ -1,7 +1,13 @@
 /** Derives the lab's status and its list of problems from observations. Performs no I/O. */
-import { jobsOf, platformProblems, type JobStatus, type PlatformSeen, type Problem } from "../../health/status/report";
+import {
+  assessJobs,
+  platformProblems,
+  type JobStatus,
+  type ObservedPlatform,
+  type Problem,
+} from "../../health/status/report";
 import { labHints } from "../../systems/lab/hints";
-import { describeBroken, type Broken } from "../break/ledger";
+import { describeFaultRecord, type FaultRecord } from "../break/ledger";
 
 export interface MachineStatus {
   readonly name: string;
@@ -12,24 +18,24 @@ export interface MachineStatus {
   readonly health: string | undefined;
 }
 
-export interface LabSeen extends PlatformSeen {
+export interface LabObservation extends ObservedPlatform {
   readonly machines: readonly MachineStatus[];
-  readonly broken: readonly Broken[];
+  readonly broken: readonly FaultRecord[];
 }
 
-export interface LabStatus extends LabSeen {
+export interface LabStatus extends LabObservation {
   readonly jobs: readonly JobStatus[];
   /** Problems found; empty when the lab is healthy. */
   readonly problems: readonly Problem[];
 }
 
-const UP = "npm run lab";
-const GVFX = "npm run gvfx --";
+const LAB_UP_COMMAND = "npm run lab";
+const GVFX_COMMAND = "npm run gvfx --";
 
-export function labStatus(seen: LabSeen): LabStatus {
+export function deriveLabStatus(seen: LabObservation): LabStatus {
   if (seen.machines.every(({ state }) => state === "missing"))
-    return { ...seen, jobs: [], problems: [{ what: "the lab is not up", help: UP }] };
-  const jobs = jobsOf(seen);
+    return { ...seen, jobs: [], problems: [{ what: "the lab is not up", help: LAB_UP_COMMAND }] };
+  const jobs = assessJobs(seen);
   return {
     ...seen,
     jobs,
@@ -37,25 +43,28 @@ export function labStatus(seen: LabSeen): LabStatus {
   };
 }
 
-function machineProblems({ machines, broken }: LabSeen): Problem[] {
+function machineProblems({ machines, broken }: LabObservation): Problem[] {
   const unexplained = machines.filter(({ name }) => !broken.some((entry) => entry.name === name));
   const stopped = unexplained.filter(({ state }) => state === "stopped").map(({ name }) => name);
   return [
     // Several stopped machines suggest a Docker daemon restart, which does not bring every container back.
     ...(stopped.length > 1
-      ? [{ what: `${stopped.join(", ")} are not running`, help: UP }]
+      ? [{ what: `${stopped.join(", ")} are not running`, help: LAB_UP_COMMAND }]
       : stopped.map((name) => ({ what: `${name} is not running`, help: `docker start gvfx-lab-${name}` }))),
     ...unexplained.flatMap(({ name, state, health }) => {
-      if (state === "missing") return [{ what: `${name} does not exist`, help: UP }];
+      if (state === "missing") return [{ what: `${name} does not exist`, help: LAB_UP_COMMAND }];
       if (state === "paused") return [{ what: `${name} is paused`, help: `docker unpause gvfx-lab-${name}` }];
       return health === "unhealthy"
-        ? [{ what: `${name} fails its health check`, help: `${GVFX} lab logs ${name}` }]
+        ? [{ what: `${name} fails its health check`, help: `${GVFX_COMMAND} lab logs ${name}` }]
         : [];
     }),
-    ...broken.map((entry) => ({ what: describeBroken(entry), help: `${GVFX} lab heal ${entry.group ?? entry.name}` })),
+    ...broken.map((entry) => ({
+      what: describeFaultRecord(entry),
+      help: `${GVFX_COMMAND} lab heal ${entry.group ?? entry.name}`,
+    })),
   ];
 }
 
-export function isWell({ problems }: Pick<LabStatus, "problems">): boolean {
+export function isLabHealthy({ problems }: Pick<LabStatus, "problems">): boolean {
   return problems.length === 0;
 }

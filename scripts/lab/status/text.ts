@@ -1,10 +1,10 @@
 /** Formats the lab's status for the terminal. */
 import { pluralize, formatTable } from "../../command/format";
-import { claimsText, type ClaimsSeen } from "../../health/status/claims";
+import { claimsText, type ObservedClaims } from "../../health/status/claims";
 import { alarmText, clusterText, jobsText, verdictText } from "../../health/status/text";
 import type { LabStatus } from "./report";
 
-export function textStatus(status: LabStatus & Partial<ClaimsSeen>): string {
+export function formatLabStatus(status: LabStatus & Partial<ObservedClaims>): string {
   const { machines, broken, jobs, problems } = status;
   return [
     ...alarmText(status),

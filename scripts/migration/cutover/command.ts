@@ -5,22 +5,22 @@ import type { Environment } from "../../../environments/schema";
 import { createActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { formatJson, parseJson } from "../../command/json";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { EXIT } from "../../command/exit-codes";
 import { EXIT_CODES } from "../../health/doctor/report";
 import { openClaims } from "../../procedure/open-claims";
 import { listUnfinished, type HeldClaim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
-import { cutoverLedger, cutoverWorld, dataMoveVerdict, type CutoverAccess } from "./cutover-world";
-import { planSchema, sha256, type Direction, type Plan } from "./entry";
-import { runCutover, type Execution } from "./procedure";
+import { openCutoverLedger, createCutoverWorld, readDataMoveVerdict, type CutoverWorldOptions } from "./cutover-world";
+import { planSchema, hashJson, type Direction, type Plan } from "./ledger-entry";
+import { runCutover, type ExecutionResult } from "./procedure";
 import type { Ledger } from "./ledger";
-import { planCutover, type PlanInputs, type Planned } from "./planner";
-import { CUTOVER } from "./half-done";
-import { checkFinished, formatLiveState, isReverted, readLiveState } from "./live-state";
+import { planCutover, type PlanInputs, type PlanResult } from "./planner";
+import { CUTOVER_CLAIM_ID } from "./half-done";
+import { warnIfReverted, formatLiveState, isReverted, readLiveState } from "./live-state";
 import { cutoverSettings, type CutoverSettings } from "./settings";
 import { cutoverSteps } from "./steps/all";
-import { cutoverStatus, formatExecution, formatPlan, formatStatus } from "./text";
+import { cutoverStatus, formatExecution, formatPlan, formatStatus } from "./format";
 import type { CutoverWorld } from "./world";
 
 export interface CutoverDependencies extends CommandIo {
@@ -28,17 +28,17 @@ export interface CutoverDependencies extends CommandIo {
    * Opens the session that a subcommand uses. Tests replace it.
    * @default connects to the selected environment
    */
-  readonly open?: (connection: Connection, access: CutoverAccess) => CutoverSession;
+  readonly open?: (connection: Connection, access: CutoverWorldOptions) => CutoverSession;
 }
 
 /** The ledger, settings and clients that a cutover subcommand uses. No request is sent until a method is called. */
 export interface CutoverSession {
   readonly ledger: Ledger;
   readonly settings: CutoverSettings;
-  dataMove(): Promise<string>;
+  dataMoveVerdict(): Promise<string>;
   claim(direction: Direction): Promise<HeldClaim>;
   /** Describes other unfinished procedures, started on any machine, in one sentence each. */
-  others(): Promise<readonly string[]>;
+  listOtherProcedures(): Promise<readonly string[]>;
   /** Releases the claim of a finished cutover, in case its process was killed before releasing it. */
   endClaim(): Promise<void>;
   world(): CutoverWorld;
@@ -63,11 +63,11 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   const { open = openCutover } = io;
   const command = new Command("cutover")
     .description("cut over from legacy to Nomad in gated steps; resume or roll back from any step")
-    .addHelpText("after", CREDENTIALS);
+    .addHelpText("after", CREDENTIALS_HELP);
   const run = createActionFactory(environment, io, {
     interrupt: { notice: () => "stopping at the next safe point; the same command continues from there" },
   });
-  const opened = ({ connection, logError: say, signal }: CommandContext): CutoverSession =>
+  const openSession = ({ connection, logError: say, signal }: CommandContext): CutoverSession =>
     open(connection, { say, signal });
 
   /**
@@ -87,12 +87,12 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       );
   };
 
-  const planned = async (
+  const createPlan = async (
     { env, now }: CommandContext,
-    { ledger, settings, dataMove, world }: CutoverSession,
+    { ledger, settings, dataMoveVerdict: dataMove, world }: CutoverSession,
     direction: Direction,
     data = false,
-  ): Promise<Planned> => {
+  ): Promise<PlanResult> => {
     const [entries, verdict] = await Promise.all([ledger.entries(), dataMove()]);
     const inputs: PlanInputs = {
       environment: env.name,
@@ -111,33 +111,33 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     return planCutover({ ...inputs, reverted: await isReverted(world(), direction) });
   };
 
-  const perform = async (
+  const runPlan = async (
     task: CommandContext,
     direction: Direction,
     { plan: file, accept, data }: RunFlags,
   ): Promise<number> => {
     const { logError, write, signal } = task;
-    const here = opened(task);
-    const { ledger, settings } = here;
+    const session = openSession(task);
+    const { ledger, settings } = session;
     requireAcceptable(accept, settings);
     const plan =
       file === undefined
-        ? await planned(task, here, direction, data)
+        ? await createPlan(task, session, direction, data)
         : { plan: readPlan(file, direction, settings), done: [] };
     if ("problems" in plan) {
       logError(plan.problems.join("\n"));
-      if (plan.atItsEnd) await here.endClaim();
+      if (plan.atItsEnd) await session.endClaim();
       return plan.atItsEnd ? EXIT.ok : EXIT.failed;
     }
     const { all } = cutoverSteps(settings);
-    const world = here.world();
+    const world = session.world();
     logError(formatPlan(plan, all));
     const execution = await runCutover({
       plan: plan.plan,
       ledger,
       world,
       steps: all,
-      claim: () => here.claim(direction),
+      claim: () => session.claim(direction),
       triggers: () => world.triggers(),
       accept,
       say: logError,
@@ -145,7 +145,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     });
     write(formatExecution(execution, direction, settings));
     if (execution.outcome !== "finished" && execution.outcome !== "refused") write(await now(task));
-    return exitCode(execution);
+    return exitCodeFor(execution);
   };
 
   command
@@ -159,15 +159,15 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     .action(
       run(async (task, { rollBack, data, save }: PlanFlags) => {
         const { json, write, logError } = task;
-        const here = opened(task);
-        const plan = await planned(task, here, rollBack ? "roll-back" : "forward", data);
+        const session = openSession(task);
+        const plan = await createPlan(task, session, rollBack ? "roll-back" : "forward", data);
         if ("problems" in plan) {
           if (json) write(formatJson(plan));
           else logError(plan.problems.join("\n"));
           return EXIT.failed;
         }
         if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan.plan, null, 2)}\n`);
-        task.printResult(plan, () => formatPlan(plan, cutoverSteps(here.settings).all));
+        task.printResult(plan, () => formatPlan(plan, cutoverSteps(session.settings).all));
         return EXIT.ok;
       }),
     );
@@ -179,11 +179,11 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     .option(
       "--accept <step=reason>",
       "accept an inconclusive gate, where the step allows it; the reason is recorded",
-      acceptOption,
+      parseAcceptOption,
       new Map<string, string>(),
     )
     .addHelpText("after", RUN_HELP)
-    .action(run((task, flags: RunFlags) => perform(task, "forward", flags)));
+    .action(run((task, flags: RunFlags) => runPlan(task, "forward", flags)));
 
   command
     .command("roll-back")
@@ -197,7 +197,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     )
     .addHelpText("after", RUN_HELP)
     .action(
-      run((task, flags: Omit<RunFlags, "accept">) => perform(task, "roll-back", { ...flags, accept: new Map() })),
+      run((task, flags: Omit<RunFlags, "accept">) => runPlan(task, "roll-back", { ...flags, accept: new Map() })),
     );
 
   command
@@ -212,16 +212,18 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     )
     .action(
       run(async (task) => {
-        const here = opened(task);
-        const { ledger, settings } = here;
+        const session = openSession(task);
+        const { ledger, settings } = session;
         const { name } = task.env;
         const status = cutoverStatus(await ledger.entries(), cutoverSteps(settings), settings);
-        const others = await here.others();
+        const others = await session.listOtherProcedures();
         const { state, direction } = status;
         const isOpen = state === "stopped" || state === "open" || others.length > 0;
-        const runs = isOpen ? await now(task) : direction && (await checkFinished(here.world, direction, settings));
-        task.printResult({ environment: name, ...status, others, now: runs }, () =>
-          [formatStatus(name, status), ...others, ...(runs ? [runs] : [])].join("\n"),
+        const liveState = isOpen
+          ? await now(task)
+          : direction && (await warnIfReverted(session.world, direction, settings));
+        task.printResult({ environment: name, ...status, others, now: liveState }, () =>
+          [formatStatus(name, status), ...others, ...(liveState ? [liveState] : [])].join("\n"),
         );
         return isOpen ? EXIT.failed : EXIT.ok;
       }),
@@ -229,20 +231,21 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   return command;
 }
 
-function openCutover(connection: Connection, access: CutoverAccess): CutoverSession {
+function openCutover(connection: Connection, access: CutoverWorldOptions): CutoverSession {
   return {
-    ledger: cutoverLedger(connection),
+    ledger: openCutoverLedger(connection),
     settings: cutoverSettings(connection.env),
-    dataMove: () => dataMoveVerdict(connection),
+    dataMoveVerdict: () => readDataMoveVerdict(connection),
     claim: (direction) =>
-      openClaims(connection, access.say).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER),
-    others: async () => listUnfinished(await openClaims(connection).all(), gvfxFor(connection.env.name), [CUTOVER]),
-    endClaim: () => openClaims(connection).end(CUTOVER),
-    world: () => cutoverWorld(connection, access),
+      openClaims(connection, access.say).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),
+    listOtherProcedures: async () =>
+      listUnfinished(await openClaims(connection).all(), gvfxInvocation(connection.env.name), [CUTOVER_CLAIM_ID]),
+    endClaim: () => openClaims(connection).end(CUTOVER_CLAIM_ID),
+    world: () => createCutoverWorld(connection, access),
   };
 }
 
-function exitCode(execution: Execution): number {
+function exitCodeFor(execution: ExecutionResult): number {
   switch (execution.outcome) {
     case "finished":
       return 0;
@@ -264,7 +267,7 @@ function readPlan(file: string, direction: Direction, { commands }: CutoverSetti
   const plan = planSchema.safeParse(parseJson(readFileSync(file, "utf8"))).data;
   if (!plan) throw new Error(`${file} is not a cutover plan. Fix: create one: ${commands.plan} --save ${file}`);
   const { hash, ...rest } = plan;
-  if (sha256(rest) !== hash)
+  if (hashJson(rest) !== hash)
     throw new Error(
       `${file} was modified after it was saved, so a gate may be missing. Fix: create a new plan: ${commands.plan} --save ${file}`,
     );
@@ -288,7 +291,7 @@ function requireAcceptable(accept: ReadonlyMap<string, string>, settings: Cutove
     throw new Error(`--accept is not allowed for ${others.join(", ")}. Steps that allow it: ${acceptable.join(", ")}`);
 }
 
-function acceptOption(text: string, before: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
+function parseAcceptOption(text: string, before: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
   const [, step, reason] = /^([a-z-]+)=(.*\S.*)$/s.exec(text) ?? [];
   if (step === undefined)
     throw new InvalidArgumentError(
@@ -302,6 +305,6 @@ Safe to interrupt, kill and rerun: every step is idempotent, and the ledger in N
 Only one operator can run it at a time.
 Exit status: 0 on success, 1 when a gate or trigger fails or the run is refused, 2 on an error,
 3 when a gate is inconclusive, 130 when interrupted or its lock is lost.`;
-const CREDENTIALS = `
+const CREDENTIALS_HELP = `
 Reads NOMAD_TOKEN and CONSUL_HTTP_TOKEN (the cutover operator's), NOMAD_CACERT and CONSUL_CACERT (PEM files), and the
 variables that gvfx doctor, gvfx smoke, gvfx data and Terraform read. The lab (GVFX_ENV=lab) needs none.`;

@@ -5,67 +5,67 @@ import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { Duration } from "../../../contracts/units";
-import { isAlive } from "../../procedure/lock";
+import { isProcessAlive } from "../../procedure/lock";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadVariables } from "../../systems/nomad/variables";
 import { runScript, type SshTarget } from "../../systems/ssh";
 import { backfillAccess } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import { selectPairs } from "../../data/backfill/select-pairs";
-import { refuseForeignApp } from "../../systems/foreign-app";
+import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
 import { LEGACY } from "../../systems/machines";
-import { findUnwritableKeys } from "../key-rights";
+import { findUnwritableKeys } from "../key-permissions";
 import { borrowClaim } from "../downtime";
-import { moveWorld } from "../data-move/move-world";
+import { createMoveWorld } from "../data-move/move-world";
 import { moveSettings } from "../data-move/settings";
 import { movesFolder } from "../data-move/journal";
-import { listStoredMoves } from "../data-move/last-move";
-import { checkedSnapshots } from "../data-move/world/checked-snapshots";
-import type { Keys } from "../data-move/world";
-import { consulKeys } from "../data-move/world/keys";
+import { listStoredMoves } from "../data-move/stored-moves";
+import { createCachingValidator } from "../data-move/world/snapshot-validator";
+import type { MoveConsulKeys } from "../data-move/world";
+import { createMoveConsulKeys } from "../data-move/world/keys";
 import { hostCommands } from "../../systems/legacy/connect";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { silentProgress } from "../../command/progress";
-import { foldChecks, type Checked } from "../../health/acceptance/result";
+import { combineCheckResults, type CheckResult } from "../../health/acceptance/result";
 import { allChecks } from "../../health/doctor/command";
 import { createContext } from "../../health/doctor/context";
 import { listSecretValues, withoutCredentials } from "../../systems/credentials";
-import { redacted } from "../../health/doctor/report";
-import { bounded, runChecks } from "../../health/doctor/runner";
-import { leaseAccess, leaseCommands } from "../../worker/lease-access";
+import { redactSecrets } from "../../health/doctor/report";
+import { createTimeoutSignal, runChecks } from "../../health/doctor/runner";
+import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
 import type { Connection } from "../../systems/connection";
 import { isDisposable } from "../../systems/connect";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 
-import { readGuardian, triggersOf } from "./guardian";
+import { computeGuardianStatus, judgeRollbackTriggers } from "./guardian";
 import { NomadLedger } from "./nomad-ledger";
 import { cutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 import { acceptanceGates } from "./world/acceptance";
 import { coverageOutcome } from "./world/coverage";
-import { dataBack, readDataMove, snapshotKept } from "./world/data-move";
-import { exchangeHosts, publicAddress } from "./world/exchange";
-import { guardianEntries } from "./world/guardian-entries";
-import { legacySide } from "./world/legacy";
+import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./world/data-move";
+import { exchangeHosts, lookUpPublicAddress } from "./world/exchange";
+import { readGuardianEntries } from "./world/guardian-entries";
+import { createLegacyProcesses } from "./world/legacy";
 import { findWorkers, type WorkerMachine } from "./world/machines";
-import { changesByTerraform, checkPlans } from "./world/plans";
+import { createChangeDetector, checkPlans } from "./world/plans";
 import { Terraform } from "../../systems/terraform/terraform";
-import { preflightChecks } from "./world/preflight";
+import { runPreflightChecks } from "./world/preflight";
 import { gatewayUrls, checkTraffic } from "./world/traffic";
-import { workerLease } from "./world/worker-lease";
+import { createWorkerLease } from "./world/worker-lease";
 
 /**
  * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a
  * cutover can be rehearsed on a slow or offline host.
  */
-const OF_THE_MACHINE_BELOW = /\.(fsync|recursors)$/;
+const LAB_HOST_CHECK_IDS = /\.(fsync|recursors)$/;
 /**
  * Timeout for the doctor checks, the same as in `gvfx doctor`. It allows for a node with slow SSH logins and slow disk
  * writes.
  */
-const DOCTOR_LIMIT = Duration.seconds(60);
+const DOCTOR_TIMEOUT = Duration.seconds(60);
 
-export interface CutoverAccess {
+export interface CutoverWorldOptions {
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
 }
@@ -74,13 +74,13 @@ export interface CutoverAccess {
  * Opens the cutover's ledger in the environment's Nomad cluster.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export function cutoverLedger(connection: Connection): NomadLedger {
+export function openCutoverLedger(connection: Connection): NomadLedger {
   return new NomadLedger({
     variables: new NomadVariables(connection.nomad("cutover-operator")),
     folder: join(".gvfx", connection.env.name, "cutover"),
     by: `${userInfo().username}@${hostname()}`,
     pid: process.pid,
-    alive: isAlive,
+    alive: isProcessAlive,
   });
 }
 
@@ -88,58 +88,58 @@ export function cutoverLedger(connection: Connection): NomadLedger {
  * Returns the verdict that the data move recorded in Consul, or "none". A forward cutover can only be planned on
  * "pass".
  */
-export async function dataMoveVerdict(connection: Connection): Promise<string> {
-  return (await evidenceKeys(connection).evidence()).verdict ?? "none";
+export async function readDataMoveVerdict(connection: Connection): Promise<string> {
+  return (await openEvidenceKeys(connection).evidence()).verdict ?? "none";
 }
 
-function evidenceKeys(connection: Connection): Omit<Keys, "hold" | "end"> {
+function openEvidenceKeys(connection: Connection): Omit<MoveConsulKeys, "hold" | "end"> {
   const { addresses, token, transport } = connection.consul();
-  return consulKeys(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
+  return createMoveConsulKeys(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
 }
 
 /**
  * Creates the clients through which the cutover's steps inspect and change the environment.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export function cutoverWorld(connection: Connection, { say, signal }: CutoverAccess): CutoverWorld {
+export function createCutoverWorld(connection: Connection, { say, signal }: CutoverWorldOptions): CutoverWorld {
   const { env, variables } = connection;
   const settings = cutoverSettings(env);
   const paths = kvPaths(env.nomad.namespace);
   const consul = connection.consul();
   const kv = new ConsulCluster(consul.addresses, consul.token, consul.transport);
-  const evidence = evidenceKeys(connection);
+  const evidence = openEvidenceKeys(connection);
   const nomad = new NomadVariables(connection.nomad("cutover-operator"));
-  const quiet = withoutCredentials(variables);
-  const on =
+  const sshVariables = withoutCredentials(variables);
+  const scriptRunnerFor =
     (machine: SshTarget): WorkerMachine["run"] =>
     (script) =>
-      runScript(machine, script, { variables: quiet, signal });
+      runScript(machine, script, { variables: sshVariables, signal });
   const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;
   const { legacy, dataMove } = env;
-  const check = checkedSnapshots({ signal, acceptMixedNumbers: true });
+  const check = createCachingValidator({ signal, acceptMixedNumbers: true });
   const guardian = async () =>
-    readGuardian(
-      await guardianEntries(
+    computeGuardianStatus(
+      await readGuardianEntries(
         nomad,
         new Date(Date.now() - env.cutover.watch.milliseconds - settings.guardianSilentAfter.milliseconds),
       ),
       { now: new Date(), silentAfter: settings.guardianSilentAfter, triggers: settings.triggers },
     );
-  const legacyHost = legacySide({
+  const legacyHost = createLegacyProcesses({
     ...hostCommands(env),
     startFrontend: legacy.commands.startFrontend,
     stopFrontend: legacy.commands.stopFrontend,
     frontendUrl: `http://127.0.0.1:${legacy.ports.frontend}/`,
-    run: on(connection.machine(LEGACY)),
+    run: scriptRunnerFor(connection.machine(LEGACY)),
     wait: (ms) => pause(ms, undefined, { signal }),
   });
   const workers = () =>
     findWorkers({
-      machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: on(machine) })),
+      machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: scriptRunnerFor(machine) })),
       exchange: exchangeHosts(env.tuning.worker),
     });
-  const lease = workerLease(leaseAccess(connection).sources, leaseCommands(env));
-  const requireNoForeignApp = () => refuseForeignApp(env, connection.nomad("cutover-operator"));
+  const lease = createWorkerLease(leaseAccess(connection).sources, leaseCommandHints(env));
+  const requireNoForeignApp = () => refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
   return {
     legacy: legacyHost,
     lease: {
@@ -157,11 +157,11 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
       return { owner, traffic, sections };
     },
     setSwitch: (name, to) => kv.set(paths[name], to),
-    doctor: async (ended) => {
-      const looks = await Promise.all([
-        doctorChecks(connection, ended),
-        preflightChecks({
-          nomad: new NomadApi(until(connection.nomad("cutover-operator"), ended)),
+    doctor: async (stepSignal) => {
+      const checkResults = await Promise.all([
+        runDoctorChecks(connection, stepSignal),
+        runPreflightChecks({
+          nomad: new NomadApi(withAbortSignal(connection.nomad("cutover-operator"), stepSignal)),
           servers: env.nodes.length + 1,
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
@@ -174,23 +174,27 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
             ? {
                 egress: {
                   addresses: env.egress.addresses,
-                  legacy: () => publicAddress(env.egress!.askedAt, on(connection.machine(LEGACY))),
+                  legacy: () => lookUpPublicAddress(env.egress!.askedAt, scriptRunnerFor(connection.machine(LEGACY))),
                 },
               }
             : {}),
           seeLegacy: settings.commands.seeLegacyWorker,
         }),
       ]);
-      return foldChecks(looks.flat(), settings.commands.doctor);
+      return combineCheckResults(checkResults.flat(), settings.commands.doctor);
     },
-    plans: (ended) =>
-      checkPlans({ stacks: STACK_IDS, hasChanges: changesByTerraform(env.name, new Terraform(env)), signal: ended }),
+    plans: (stepSignal) =>
+      checkPlans({
+        stacks: STACK_IDS,
+        hasChanges: createChangeDetector(env.name, new Terraform(env)),
+        signal: stepSignal,
+      }),
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
-    dataMove: async () => readDataMove(await evidence.evidence(), movesFolder(env.name)),
-    snapshotKept: (path) => snapshotKept(path, check),
+    dataMove: async () => toDataMoveStatus(await evidence.evidence(), movesFolder(env.name)),
+    isSnapshotIntact: (path) => isSnapshotIntact(path, check),
     ...acceptanceGates(connection, settings),
-    async coverage(ended) {
-      const { data } = backfillAccess(connection, "nomad", ended);
+    async coverage(stepSignal) {
+      const { data } = backfillAccess(connection, "nomad", stepSignal);
       return coverageOutcome(
         await measureCoverage(data, {
           environment: env.name,
@@ -198,28 +202,29 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
           pairs: selectPairs(env.markets, { gold: true }),
           settings: env.coverage,
           progress: silentProgress,
-          signal: ended,
+          signal: stepSignal,
         }),
         settings.commands,
       );
     },
     workers,
-    traffic: (requests, ended) => checkTraffic({ urls: gatewayUrls(connection), requests, signal: ended }),
-    guardianEntries: (since) => guardianEntries(nomad, since),
-    triggers: async () => triggersOf(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
-    dataBack: (ended, claim) =>
-      dataBack({
+    traffic: (requests, stepSignal) => checkTraffic({ urls: gatewayUrls(connection), requests, signal: stepSignal }),
+    guardianEntries: (since) => readGuardianEntries(nomad, since),
+    triggers: async () =>
+      judgeRollbackTriggers(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
+    undoDataMove: (stepSignal, claim) =>
+      undoDataMove({
         folder: movesFolder(env.name),
         evidence: () => evidence.evidence(),
-        kept: listStoredMoves(movesFolder(env.name)),
-        mover: async ({ journal, folder }) => {
+        storedMoves: listStoredMoves(movesFolder(env.name)),
+        openMove: async ({ journal, folder }) => {
           const [start] = journal.entries();
-          const world = await moveWorld(connection, {
+          const world = await createMoveWorld(connection, {
             checkout: variables.GVFX_APP_SOURCE?.trim() || undefined,
             acceptMixedNumbers: start?.event === "start" && start.options.acceptMixedNumbers === true,
             progress: silentProgress,
             say,
-            signal: ended,
+            signal: stepSignal,
           });
           // The data move's undo runs under the rollback's claim instead of taking another.
           const hold = async () => borrowClaim(claim);
@@ -230,7 +235,7 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
             folder,
             progress: silentProgress,
             say,
-            signal: ended,
+            signal: stepSignal,
           };
         },
         commands: { status: settings.commands.moveStatus, undo: `${settings.commands.move} undo --give-up-new-writes` },
@@ -238,8 +243,8 @@ export function cutoverWorld(connection: Connection, { say, signal }: CutoverAcc
     recordWatch: (verdict) => kv.set(`${paths.evidence}/watch`, verdict),
     clock: {
       now: () => new Date(),
-      wait: async (ms, ended) => {
-        await pause(ms, undefined, { signal: ended });
+      wait: async (ms, stepSignal) => {
+        await pause(ms, undefined, { signal: stepSignal });
       },
     },
   };
@@ -254,17 +259,17 @@ function workerMachines({ env, machine }: Connection): SshTarget[] {
   return env.legacy.host.node === undefined || isDisposable(env) ? [...nodes, machine(LEGACY)] : nodes;
 }
 
-async function doctorChecks(connection: Connection, ended: AbortSignal): Promise<Checked[]> {
+async function runDoctorChecks(connection: Connection, stepSignal: AbortSignal): Promise<CheckResult[]> {
   const { env, variables } = connection;
   const credentials = connection.credentials();
-  const { signal, release } = bounded(DOCTOR_LIMIT, ended);
+  const { signal, release } = createTimeoutSignal(DOCTOR_TIMEOUT, stepSignal);
   try {
     const results = await runChecks(
       // Skip the image checks: the images are already running, and a public registry's rate limit must not block a
       // cutover.
       allChecks(env)
         .filter(({ id }) => !id.startsWith("images."))
-        .filter(({ id }) => !isDisposable(env) || !OF_THE_MACHINE_BELOW.test(id)),
+        .filter(({ id }) => !isDisposable(env) || !LAB_HOST_CHECK_IDS.test(id)),
       createContext(env, credentials, {
         signal,
         sshVariables: withoutCredentials(variables),
@@ -274,14 +279,14 @@ async function doctorChecks(connection: Connection, ended: AbortSignal): Promise
       { signal },
     );
     return results
-      .map((result) => redacted(result, listSecretValues(credentials)))
+      .map((result) => redactSecrets(result, listSecretValues(credentials)))
       .map(({ check, outcome }) => ({ id: check.id, title: `${check.target}: ${check.title}`, outcome }));
   } finally {
     release();
   }
 }
 
-const until = (endpoint: NomadEndpoint, signal: AbortSignal): NomadEndpoint => ({
+const withAbortSignal = (endpoint: NomadEndpoint, signal: AbortSignal): NomadEndpoint => ({
   ...endpoint,
   transport: { ...endpoint.transport, signal },
 });

@@ -8,18 +8,18 @@ import type { GuardianStatus } from "./world";
  * A guardian entry, as written by runtime/guardian/ledger.ts. A summary also has one "<verdict>: <reason>" item per
  * trigger, except for triggers that an older guardian does not know.
  */
-const itemsSchema = z.looseObject({
+const guardianEntrySchema = z.looseObject({
   kind: z.string(),
   at: z.iso.datetime(),
   verdict: z.string().optional(),
   trigger: z.string().optional(),
   reason: z.string().optional(),
 });
-export type GuardianEntry = z.infer<typeof itemsSchema>;
+export type GuardianEntry = z.infer<typeof guardianEntrySchema>;
 
 /** Parses the items of a Nomad variable. Returns undefined if they are not a guardian entry. */
-export function guardianEntry(items: unknown): GuardianEntry | undefined {
-  return itemsSchema.safeParse(items).data;
+export function parseGuardianEntry(items: unknown): GuardianEntry | undefined {
+  return guardianEntrySchema.safeParse(items).data;
 }
 
 /**
@@ -27,7 +27,7 @@ export function guardianEntry(items: unknown): GuardianEntry | undefined {
  * @param entries in any order
  * @param silentAfter a longer gap between entries counts as unmonitored time
  */
-export function readGuardian(
+export function computeGuardianStatus(
   entries: readonly GuardianEntry[],
   {
     now,
@@ -36,35 +36,35 @@ export function readGuardian(
   }: { readonly now: Date; readonly silentAfter: Duration; readonly triggers: readonly string[] },
 ): GuardianStatus {
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
-  const standing = new Map<string, { readonly verdict: string; readonly reason: string }>();
+  const latestVerdicts = new Map<string, { readonly verdict: string; readonly reason: string }>();
   let wellSince: number | undefined;
   let newest: number | undefined;
   for (const entry of sorted) {
     const at = Date.parse(entry.at);
     if (newest === undefined || at - newest > silentAfter.milliseconds) wellSince = at;
     newest = at;
-    if (entry.kind === "start") standing.clear();
-    for (const [trigger, judged] of judgements(entry, triggers)) standing.set(trigger, judged);
-    if ([...standing.values()].some(({ verdict }) => verdict === "fail")) wellSince = undefined;
+    if (entry.kind === "start") latestVerdicts.clear();
+    for (const [trigger, judged] of extractTriggerVerdicts(entry, triggers)) latestVerdicts.set(trigger, judged);
+    if ([...latestVerdicts.values()].some(({ verdict }) => verdict === "fail")) wellSince = undefined;
     else wellSince ??= at;
   }
   const silentFor = newest === undefined ? Infinity : (now.getTime() - newest) / 1_000;
-  const failing = [...standing]
+  const failing = [...latestVerdicts]
     .filter(([, { verdict }]) => verdict === "fail")
     .map(([trigger, { reason }]) => `${trigger}: ${reason}`);
-  const well = wellSince !== undefined && silentFor <= silentAfter.seconds;
+  const isHealthy = wellSince !== undefined && silentFor <= silentAfter.seconds;
   return {
     verdict:
       newest === undefined
         ? undefined
-        : overall(triggers.map((trigger) => standing.get(trigger)?.verdict ?? "inconclusive")),
-    wellSince: well ? new Date(wellSince!).toISOString() : undefined,
+        : combineVerdicts(triggers.map((trigger) => latestVerdicts.get(trigger)?.verdict ?? "inconclusive")),
+    wellSince: isHealthy ? new Date(wellSince!).toISOString() : undefined,
     silentFor,
     failing,
   };
 }
 
-export function judgements(
+export function extractTriggerVerdicts(
   entry: GuardianEntry,
   triggers: readonly string[],
 ): (readonly [string, { readonly verdict: string; readonly reason: string }])[] {
@@ -81,7 +81,7 @@ export function judgements(
  * Combines verdicts as runtime/guardian/verdict.ts does: "fail" if any fails, "pass" if all pass, otherwise
  * "inconclusive".
  */
-function overall(verdicts: readonly string[]): string {
+function combineVerdicts(verdicts: readonly string[]): string {
   if (verdicts.includes("fail")) return "fail";
   return verdicts.length > 0 && verdicts.every((verdict) => verdict === "pass") ? "pass" : "inconclusive";
 }
@@ -90,7 +90,7 @@ function overall(verdicts: readonly string[]): string {
  * Converts the guardian's status to an outcome, in which "fail" means that a rollback is due. An inconclusive trigger
  * blocks no step, because there is little to measure until traffic reaches Nomad.
  */
-export function triggersOf(
+export function judgeRollbackTriggers(
   { failing, verdict, silentFor }: GuardianStatus,
   silentAfter: Duration,
   rollBack: string,

@@ -1,8 +1,8 @@
 /** Determines from the ledger whether a cutover has left the system partly on legacy and partly on Nomad. */
 import type { Claim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
-import { cutoverLedger } from "./cutover-world";
-import type { Direction, Entry } from "./entry";
+import { openCutoverLedger } from "./cutover-world";
+import type { Direction, LedgerEntry } from "./ledger-entry";
 import { cutoverSettings } from "./settings";
 import { replayLedger } from "./state";
 import type { Step } from "./step";
@@ -11,15 +11,15 @@ import { cutoverSteps } from "./steps/all";
 /**
  * The claim id that a cutover and its rollback share, so that a rollback can take over an unfinished cutover's claim.
  */
-export const CUTOVER = "cutover";
+export const CUTOVER_CLAIM_ID = "cutover";
 
 /**
  * Returns whether an unfinished cutover or rollback may have changed something. A run that has only performed checks is
  * not half done, although its plan is unfinished.
  * @param steps the steps of both directions
  */
-export function isHalfDone(
-  entries: readonly Entry[],
+export function isCutoverHalfDone(
+  entries: readonly LedgerEntry[],
   steps: readonly Pick<Step<unknown>, "id" | "kind" | "restoresLegacy">[],
 ): boolean {
   const { plan, finished } = replayLedger(entries);
@@ -41,20 +41,20 @@ export function isHalfDone(
  * Derives a claim from the ledger if a cutover is half done. Earlier releases recorded a cutover only in the ledger,
  * without a claim.
  */
-export async function cutoverClaim(
+export async function readImpliedCutoverClaim(
   connection: Connection,
   say: (line: string) => void = () => undefined,
 ): Promise<Claim | undefined> {
   let entries;
   try {
-    entries = await cutoverLedger(connection).entries();
+    entries = await openCutoverLedger(connection).entries();
   } catch (error) {
     say(`cannot check for a cutover in progress: ${(error as Error).message}`);
     return undefined;
   }
   const began = entries.findLast(({ body }) => body.kind === "plan");
-  if (began?.body.kind !== "plan" || !isHalfDone(entries, cutoverSteps(cutoverSettings(connection.env)).all))
+  if (began?.body.kind !== "plan" || !isCutoverHalfDone(entries, cutoverSteps(cutoverSettings(connection.env)).all))
     return undefined;
   const kind = began.body.plan.direction === "forward" ? "cutover" : "roll-back";
-  return { kind, id: CUTOVER, by: began.by, since: began.at, run: began.hash, beat: null };
+  return { kind, id: CUTOVER_CLAIM_ID, by: began.by, since: began.at, run: began.hash, beat: null };
 }

@@ -1,19 +1,19 @@
 /** The append-only log of a cutover, with a lock that excludes a second operator. */
-import type { Entry, EntryBody, Head } from "./entry";
+import type { LedgerEntry, EntryBody, LedgerHead } from "./ledger-entry";
 
 export interface Ledger {
   /**
    * Returns all entries, oldest first.
    * @throws Error if the ledger cannot be read, or was edited manually
    */
-  entries(): Promise<readonly Entry[]>;
+  entries(): Promise<readonly LedgerEntry[]>;
   /**
    * Appends an entry, and resolves once it is stored.
    * @throws LedgerMoved if another operator has appended an entry since `after`
    */
-  append(after: Head, body: EntryBody): Promise<Entry>;
+  append(after: LedgerHead, body: EntryBody): Promise<LedgerEntry>;
   /** Acquires the ledger's lock, or returns its current holder. The lock expires if the holding process dies. */
-  lock(): Promise<HeldLock | LockHolder>;
+  lock(): Promise<HeldLock | OtherLockHolder>;
 }
 
 export interface HeldLock {
@@ -24,7 +24,7 @@ export interface HeldLock {
 }
 
 /** The operator who holds the ledger's lock, returned when it could not be acquired. */
-export interface LockHolder {
+export interface OtherLockHolder {
   readonly held: false;
   /** The lock's holder, such as "user@host, process 4711". */
   readonly who: string;

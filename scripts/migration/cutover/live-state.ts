@@ -2,7 +2,7 @@
  * Which workers are running and where traffic goes: the first thing that an operator needs to know when a cutover has
  * stopped.
  */
-import type { Direction } from "./entry";
+import type { Direction } from "./ledger-entry";
 import type { CutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 
@@ -10,16 +10,19 @@ export interface LiveState {
   /** One phrase per running worker, naming its side and location. */
   readonly workers: readonly string[];
   /** Machines that could not be inspected for workers. */
-  readonly hidden: readonly string[];
+  readonly uninspected: readonly string[];
   readonly traffic: string | undefined;
 }
 
 export async function readLiveState(world: Pick<CutoverWorld, "workers" | "switches">): Promise<LiveState> {
   const [{ seen, hidden }, { traffic }] = await Promise.all([world.workers(), world.switches()]);
-  return { workers: seen.map(({ side, where }) => `${side}'s (${where})`), hidden, traffic };
+  return { workers: seen.map(({ side, where }) => `${side}'s (${where})`), uninspected: hidden, traffic };
 }
 
-export function formatLiveState({ workers, hidden, traffic }: LiveState, { commands }: CutoverSettings): string {
+export function formatLiveState(
+  { workers, uninspected: hidden, traffic }: LiveState,
+  { commands }: CutoverSettings,
+): string {
   const unseen = hidden.length > 0 ? ` (not checked: ${hidden.join("; ")})` : "";
   const worker =
     workers.length === 1
@@ -43,7 +46,7 @@ export async function isReverted(world: Pick<CutoverWorld, "switches">, finished
  * Checks that a finished cutover or rollback is still in effect.
  * @returns a warning if the switches point to the other side, or cannot be read
  */
-export async function checkFinished(
+export async function warnIfReverted(
   world: () => Pick<CutoverWorld, "switches">,
   finished: Direction,
   { commands }: CutoverSettings,

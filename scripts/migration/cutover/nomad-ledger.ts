@@ -10,13 +10,13 @@ import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { Duration } from "../../../contracts/units";
 import type { NomadVariables } from "../../systems/nomad/variables";
 import { parseJson } from "../../command/json";
-import { nextEntry, readChain, type Entry, type EntryBody, type Head } from "./entry";
-import { LedgerMoved, type HeldLock, type Ledger, type LockHolder } from "./ledger";
+import { createNextEntry, parseEntryChain, type LedgerEntry, type EntryBody, type LedgerHead } from "./ledger-entry";
+import { LedgerMoved, type HeldLock, type Ledger, type OtherLockHolder } from "./ledger";
 
-const ENTRIES = `${CUTOVER_VARIABLES}/entry`;
-const LOCK = `${CUTOVER_VARIABLES}/lock`;
+const ENTRY_PATH_PREFIX = `${CUTOVER_VARIABLES}/entry`;
+const LOCK_PATH = `${CUTOVER_VARIABLES}/lock`;
 /** Returns the variable path of a ledger entry. The number is padded to six digits, so that paths sort numerically. */
-const nameOf = (number: number): string => `${ENTRIES}/${String(number).padStart(6, "0")}`;
+const entryPath = (number: number): string => `${ENTRY_PATH_PREFIX}/${String(number).padStart(6, "0")}`;
 /**
  * The lock's TTL outlasts a leader election or a short outage of the operator's network. A dead process's lock is freed
  * after twice the TTL plus `LOCK_DELAY`.
@@ -27,7 +27,7 @@ const LOCK_TTL = Duration.seconds(30);
  * written twice.
  */
 const LOCK_DELAY = Duration.seconds(1);
-const RENEW_EVERY = Duration.seconds(3);
+const LOCK_RENEW_INTERVAL = Duration.seconds(3);
 
 export interface NomadLedgerOptions {
   readonly variables: NomadVariables;
@@ -45,7 +45,7 @@ export interface NomadLedgerOptions {
   readonly now?: () => Date;
 }
 
-const keptSchema = z.object({ id: z.string(), pid: z.number() });
+const lockFileSchema = z.object({ id: z.string(), pid: z.number() });
 
 export class NomadLedger implements Ledger {
   private readonly now: () => Date;
@@ -54,19 +54,21 @@ export class NomadLedger implements Ledger {
     this.now = options.now ?? (() => new Date());
   }
 
-  async entries(): Promise<readonly Entry[]> {
+  async entries(): Promise<readonly LedgerEntry[]> {
     const { variables } = this.options;
-    return readChain((await variables.readAll(await variables.list(ENTRIES))).map(({ entry }) => entry ?? ""));
+    return parseEntryChain(
+      (await variables.readAll(await variables.list(ENTRY_PATH_PREFIX))).map(({ entry }) => entry ?? ""),
+    );
   }
 
-  async append(after: Head, body: EntryBody): Promise<Entry> {
+  async append(after: LedgerHead, body: EntryBody): Promise<LedgerEntry> {
     const { variables, by } = this.options;
-    const entry = nextEntry(after, this.now().toISOString(), by, body);
-    const path = nameOf(entry.number);
+    const entry = createNextEntry(after, this.now().toISOString(), by, body);
+    const path = entryPath(entry.number);
     const text = JSON.stringify(entry);
-    let made: boolean;
+    let created: boolean;
     try {
-      made = await variables.create(path, {
+      created = await variables.create(path, {
         number: String(entry.number),
         at: entry.at,
         by,
@@ -81,16 +83,17 @@ export class NomadLedger implements Ledger {
       );
     }
     // If the response to an earlier attempt was lost, the existing variable already holds this run's entry.
-    if (made || (await variables.read(path)).entry === text) return entry;
+    if (created || (await variables.read(path)).entry === text) return entry;
     throw new LedgerMoved(entry.number);
   }
 
-  async lock(): Promise<HeldLock | LockHolder> {
+  async lock(): Promise<HeldLock | OtherLockHolder> {
     const own = await this.acquire();
     if (own) return own;
-    const left = this.leftHere();
-    if (left === undefined || !(await this.options.variables.release(LOCK, left))) return this.holder();
-    return (await this.acquire()) ?? this.holder();
+    const staleLockId = this.findStaleLocalLock();
+    if (staleLockId === undefined || !(await this.options.variables.release(LOCK_PATH, staleLockId)))
+      return this.readHolder();
+    return (await this.acquire()) ?? this.readHolder();
   }
 
   private async acquire(): Promise<HeldLock | undefined> {
@@ -98,18 +101,18 @@ export class NomadLedger implements Ledger {
     const id = randomUUID();
     if (
       !(await variables.lock(
-        LOCK,
+        LOCK_PATH,
         { by, pid: String(pid), since: this.now().toISOString() },
         { id, ttl: `${LOCK_TTL.seconds}s`, delay: `${LOCK_DELAY.seconds}s` },
       ))
     )
       return undefined;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    writeFileSync(this.kept(), JSON.stringify({ id, pid }), { mode: 0o600 });
-    return this.renewed(id);
+    writeFileSync(this.lockFilePath(), JSON.stringify({ id, pid }), { mode: 0o600 });
+    return this.startRenewing(id);
   }
 
-  private renewed(id: string): HeldLock {
+  private startRenewing(id: string): HeldLock {
     const { variables } = this.options;
     const lost = new AbortController();
     const lose = (): void => {
@@ -119,13 +122,13 @@ export class NomadLedger implements Ledger {
     let renewedAt = performance.now();
     const timer = setInterval(() => {
       const began = performance.now();
-      void variables.renew(LOCK, id).then(
-        (stands) => (stands ? (renewedAt = began) : lose()),
+      void variables.renew(LOCK_PATH, id).then(
+        (isRenewed) => (isRenewed ? (renewedAt = began) : lose()),
         // Ignore a failed renewal, as during a Nomad leader election: the next one may succeed.
         () => undefined,
       );
       if (began - renewedAt > LOCK_TTL.milliseconds) lose();
-    }, RENEW_EVERY.milliseconds);
+    }, LOCK_RENEW_INTERVAL.milliseconds);
     timer.unref();
     return {
       held: true,
@@ -133,26 +136,26 @@ export class NomadLedger implements Ledger {
       release: async () => {
         clearInterval(timer);
         // If the release fails, the lock expires after its TTL.
-        await variables.release(LOCK, id).catch(() => undefined);
-        rmSync(this.kept(), { force: true });
+        await variables.release(LOCK_PATH, id).catch(() => undefined);
+        rmSync(this.lockFilePath(), { force: true });
       },
     };
   }
 
   /** Returns the id of a lock that a dead process on this machine left behind, if any. */
-  private leftHere(): string | undefined {
-    const kept = existsSync(this.kept())
-      ? keptSchema.safeParse(parseJson(readFileSync(this.kept(), "utf8"))).data
+  private findStaleLocalLock(): string | undefined {
+    const kept = existsSync(this.lockFilePath())
+      ? lockFileSchema.safeParse(parseJson(readFileSync(this.lockFilePath(), "utf8"))).data
       : undefined;
     return kept && !this.options.alive(kept.pid) ? kept.id : undefined;
   }
 
-  private async holder(): Promise<LockHolder> {
-    const { by = "an unknown operator", pid = "?", since = "" } = await this.options.variables.read(LOCK);
+  private async readHolder(): Promise<OtherLockHolder> {
+    const { by = "an unknown operator", pid = "?", since = "" } = await this.options.variables.read(LOCK_PATH);
     return { held: false, who: `${by}, process ${pid}`, since };
   }
 
-  private kept(): string {
+  private lockFilePath(): string {
     return join(this.options.folder, "lock.json");
   }
 }

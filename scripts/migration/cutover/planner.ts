@@ -2,7 +2,7 @@
  * Computes a cutover plan from the environment, the data move's verdict and the ledger. Planning performs no I/O and is
  * separate from execution, so a plan can be reviewed, saved and compared before anything changes.
  */
-import { headOf, sha256, type Direction, type Entry, type Plan } from "./entry";
+import { ledgerHead, hashJson, type Direction, type LedgerEntry, type Plan } from "./ledger-entry";
 import { replayLedger, type LedgerState } from "./state";
 import type { StepKind } from "./step";
 
@@ -14,7 +14,7 @@ export interface PlannedStep {
 /** All steps of each direction, in execution order. */
 export type StepOrder = Readonly<Record<Direction, readonly PlannedStep[]>>;
 
-export interface Evidence {
+export interface GateVerdicts {
   /** Verdict of the "data-move" gate, or "none" if no verdict is recorded. */
   readonly dataMove: string;
 }
@@ -25,8 +25,8 @@ export interface PlanInputs {
   readonly settings: unknown;
   /** Whether legacy is permanently retired (`legacy.retired`). */
   readonly retired: boolean;
-  readonly evidence: Evidence;
-  readonly entries: readonly Entry[];
+  readonly evidence: GateVerdicts;
+  readonly entries: readonly LedgerEntry[];
   readonly direction: Direction;
   /** Whether a rollback also undoes the data move. */
   readonly data?: boolean;
@@ -47,7 +47,7 @@ export interface PlanInputs {
 }
 
 /** A plan, or the problems that prevent one. Each problem states what is wrong, why it matters and how to fix it. */
-export type Planned =
+export type PlanResult =
   | { readonly plan: Plan; /** Ids of completed steps, which the plan skips. */ readonly done: readonly string[] }
   | {
       readonly problems: readonly string[];
@@ -55,38 +55,41 @@ export type Planned =
     };
 
 /** Id of the step that undoes the data move. Only a rollback with `--data` includes it. */
-export const DATA_BACK = "data-back";
+export const UNDO_DATA_MOVE_STEP = "data-back";
 
-export function planCutover(inputs: PlanInputs): Planned {
+export function planCutover(inputs: PlanInputs): PlanResult {
   const { environment, settings, entries, direction, now, order } = inputs;
   const state = replayLedger(entries);
-  const goesOn = state.plan?.direction === direction && !state.finished;
+  const isResuming = state.plan?.direction === direction && !state.finished;
   // A rollback that was started with `--data` keeps that option when it is resumed without the flag.
-  const data = inputs.data === true || (goesOn && state.plan?.data === true);
-  const problems = problemsOf(inputs, state);
-  if (problems.length > 0) return { problems, atItsEnd: problems.length === 1 && isAtItsEnd(inputs, state) };
-  const all = order[direction].filter(({ id }) => id !== DATA_BACK || data);
-  const steps = goesOn ? remaining(all, state) : all;
+  const data = inputs.data === true || (isResuming && state.plan?.data === true);
+  const problems = findPlanProblems(inputs, state);
+  if (problems.length > 0) return { problems, atItsEnd: problems.length === 1 && isAlreadyFinished(inputs, state) };
+  const all = order[direction].filter(({ id }) => id !== UNDO_DATA_MOVE_STEP || data);
+  const steps = isResuming ? remainingSteps(all, state) : all;
   const plan = {
-    parent: headOf(entries).hash,
+    parent: ledgerHead(entries).hash,
     environment,
     direction,
     data,
     madeAt: now,
-    settings: sha256(settings),
+    settings: hashJson(settings),
     steps: steps.map(({ id }) => id),
   };
   return {
-    plan: { ...plan, hash: sha256(plan) },
+    plan: { ...plan, hash: hashJson(plan) },
     done: all.filter((step) => !steps.includes(step)).map(({ id }) => id),
   };
 }
 
-function isAtItsEnd({ direction, reverted }: PlanInputs, { plan, finished, begunForward }: LedgerState): boolean {
+function isAlreadyFinished(
+  { direction, reverted }: PlanInputs,
+  { plan, finished, startedForwardSteps: begunForward }: LedgerState,
+): boolean {
   return !reverted && plan?.direction === direction && finished && (direction === "forward" || begunForward.size === 0);
 }
 
-function problemsOf(inputs: PlanInputs, state: LedgerState): string[] {
+function findPlanProblems(inputs: PlanInputs, state: LedgerState): string[] {
   const { environment, retired, evidence, direction, data, commands } = inputs;
   const { plan, finished } = state;
   const problems: string[] = [];
@@ -100,7 +103,7 @@ function problemsOf(inputs: PlanInputs, state: LedgerState): string[] {
       problems.push(
         `a rollback is unfinished, and a cutover would conflict with it. Fix: finish it: ${commands.rollBack}`,
       );
-    if (isAtItsEnd(inputs, state))
+    if (isAlreadyFinished(inputs, state))
       problems.push(`the cutover is already done; for details: ${commands.status}; to roll back: ${commands.rollBack}`);
     if (evidence.dataMove !== "pass")
       problems.push(
@@ -111,7 +114,7 @@ function problemsOf(inputs: PlanInputs, state: LedgerState): string[] {
     if (!plan) problems.push(`no cutover has started, so there is nothing to roll back: ${commands.status}`);
     // A finished rollback may be repeated with `--data`: the operator may want the data move undone later, and an
     // earlier release may have skipped that step.
-    else if (isAtItsEnd(inputs, state) && !(data && evidence.dataMove === "pass"))
+    else if (isAlreadyFinished(inputs, state) && !(data && evidence.dataMove === "pass"))
       problems.push(
         `the rollback is already done; for details: ${commands.status}; to cut over again: ${commands.run}`,
       );
@@ -129,7 +132,10 @@ function problemsOf(inputs: PlanInputs, state: LedgerState): string[] {
  * killed during a change, the run resumes at that change and skips the checks before it: with the legacy worker partly
  * stopped, they would wait for rows that nothing writes.
  */
-function remaining(all: readonly PlannedStep[], { passed, midway }: LedgerState): readonly PlannedStep[] {
+function remainingSteps(
+  all: readonly PlannedStep[],
+  { passed, interrupted: midway }: LedgerState,
+): readonly PlannedStep[] {
   const lastChange = all.findLastIndex(({ id, kind }) => kind === "change" && passed.has(id));
   const begunChange = all.findLastIndex(({ id, kind }) => kind === "change" && midway.has(id));
   const from = Math.max(lastChange + 1, begunChange);

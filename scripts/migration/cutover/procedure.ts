@@ -8,9 +8,9 @@ import type { HeldClaim } from "../../procedure/claims";
 import { createTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
-import { headOf, NO_ENTRY, type Entry, type EntryBody, type Plan } from "./entry";
-import type { Ledger, LockHolder } from "./ledger";
-import { isHalfDone } from "./half-done";
+import { ledgerHead, EMPTY_LEDGER_HASH, type LedgerEntry, type EntryBody, type Plan } from "./ledger-entry";
+import type { Ledger, OtherLockHolder } from "./ledger";
+import { isCutoverHalfDone } from "./half-done";
 import { replayLedger } from "./state";
 import type { Step, StepContext, StepOutcome } from "./step";
 
@@ -34,7 +34,7 @@ export interface ExecutionOptions<World> {
   readonly signal: AbortSignal;
 }
 
-export type Execution =
+export type ExecutionResult =
   | { readonly outcome: "finished" }
   | {
       readonly outcome: "stopped";
@@ -50,12 +50,12 @@ export type Execution =
   /** The ledger's lock or the claim was lost, which stops the run like an interrupt. */
   | { readonly outcome: "lock-lost"; readonly step: string }
   /** The run was refused before it changed anything. */
-  | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: LockHolder }
-  | { readonly outcome: "refused"; readonly why: "stale"; readonly since: readonly Entry[] };
+  | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: OtherLockHolder }
+  | { readonly outcome: "refused"; readonly why: "stale"; readonly since: readonly LedgerEntry[] };
 
 /** Thrown to end the procedure early with an expected result, such as a failed gate. */
-class Stopped extends Error {
-  constructor(readonly execution: Execution) {
+class CutoverStopped extends Error {
+  constructor(readonly execution: ExecutionResult) {
     super(execution.outcome);
   }
 }
@@ -65,27 +65,30 @@ class Stopped extends Error {
  * @throws LedgerMoved if the lock was lost and another process wrote to the ledger
  * @throws Error if the ledger is unreachable. The last step may not be recorded; rerunning the command repeats it
  */
-export async function runCutover<World>(options: ExecutionOptions<World>): Promise<Execution> {
+export async function runCutover<World>(options: ExecutionOptions<World>): Promise<ExecutionResult> {
   try {
-    await runProcedure(defineCutover(options), { signal: options.signal, reporter: createTitleReporter(options.say) });
+    await runProcedure(defineCutoverProcedure(options), {
+      signal: options.signal,
+      reporter: createTitleReporter(options.say),
+    });
     return { outcome: "finished" };
   } catch (error) {
-    if (error instanceof Stopped) return error.execution;
+    if (error instanceof CutoverStopped) return error.execution;
     throw error;
   }
 }
 
-function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepOutcome> {
+function defineCutoverProcedure<World>(options: ExecutionOptions<World>): Procedure<StepOutcome> {
   const { plan, ledger, world, steps, triggers, accept } = options;
   const say = (line: string): void => options.say(`     ${line}`);
-  const entries: Entry[] = [];
+  const entries: LedgerEntry[] = [];
   const record = async (body: EntryBody): Promise<void> =>
-    void entries.push(await ledger.append(headOf(entries), body));
+    void entries.push(await ledger.append(ledgerHead(entries), body));
 
   return {
     async mutex() {
       const lock = await ledger.lock();
-      if (!lock.held) throw new Stopped({ outcome: "refused", why: "locked", holder: lock });
+      if (!lock.held) throw new CutoverStopped({ outcome: "refused", why: "locked", holder: lock });
       return { lost: lock.signal, release: () => lock.release() };
     },
     claim: options.claim,
@@ -104,12 +107,12 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
     afterStep: checkGate,
     onFailure(step, error) {
       if (error instanceof Interrupted)
-        throw new Stopped({ outcome: options.signal.aborted ? "interrupted" : "lock-lost", step });
+        throw new CutoverStopped({ outcome: options.signal.aborted ? "interrupted" : "lock-lost", step });
     },
     async onSuccess() {
       if (!replayLedger(entries).finished) await record({ kind: "finished" });
     },
-    endState: async () => ({ state: isHalfDone(await ledger.entries(), steps) ? "half-done" : "done" }),
+    endState: async () => ({ state: isCutoverHalfDone(await ledger.entries(), steps) ? "half-done" : "done" }),
   };
 
   /** Records the plan in the ledger, unless this run resumes it, and returns its steps. */
@@ -117,8 +120,8 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
     const planned = plan.steps.map((id) => findStep(steps, id));
     entries.push(...(await ledger.entries()));
     if (replayLedger(entries).plan?.hash !== plan.hash) {
-      if (headOf(entries).hash !== plan.parent)
-        throw new Stopped({ outcome: "refused", why: "stale", since: entriesAfter(entries, plan.parent) });
+      if (ledgerHead(entries).hash !== plan.parent)
+        throw new CutoverStopped({ outcome: "refused", why: "stale", since: entriesAfter(entries, plan.parent) });
       await record({ kind: "plan", plan });
     }
     const fact = (step: string) => replayLedger(entries).facts.get(step);
@@ -134,7 +137,7 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
     const { verdict, detail } = await triggers();
     if (verdict !== "fail") return;
     await record({ kind: "triggered", step, detail });
-    throw new Stopped({ outcome: "triggered", step, detail });
+    throw new CutoverStopped({ outcome: "triggered", step, detail });
   }
 
   async function checkGate(step: string, outcome: StepOutcome): Promise<void> {
@@ -144,7 +147,7 @@ function defineCutover<World>(options: ExecutionOptions<World>): Procedure<StepO
     const reason = accept.get(step);
     const acceptable = verdict === "inconclusive" && findStep(steps, step).acceptable === true;
     if (!acceptable || reason === undefined)
-      throw new Stopped({ outcome: "stopped", step, verdict, detail, mend, acceptable });
+      throw new CutoverStopped({ outcome: "stopped", step, verdict, detail, mend, acceptable });
     await record({ kind: "accepted", step, reason });
     say(`accepted: ${reason}`);
   }
@@ -179,6 +182,6 @@ function findStep<World>(steps: readonly Step<World>[], id: string): Step<World>
 }
 
 /** Returns the ledger entries written after the entry with the hash `parent`. */
-function entriesAfter(entries: readonly Entry[], parent: string): readonly Entry[] {
-  return parent === NO_ENTRY ? entries : entries.slice(entries.findIndex(({ hash }) => hash === parent) + 1);
+function entriesAfter(entries: readonly LedgerEntry[], parent: string): readonly LedgerEntry[] {
+  return parent === EMPTY_LEDGER_HASH ? entries : entries.slice(entries.findIndex(({ hash }) => hash === parent) + 1);
 }

@@ -3,29 +3,29 @@ import { guardianSummaryInterval } from "../../../constructs/jobs/guardian-setti
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { moveSettings } from "../data-move/settings";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { commandHints } from "../../systems/connect";
-import { leaseCommands } from "../../worker/lease-access";
+import { leaseCommandHints } from "../../worker/lease-access";
 import { FAILOVER_BUDGET } from "./watch-progress";
 
 /**
  * Number of summary intervals without an entry before the guardian counts as silent. A restart of the guardian can skip
  * one.
  */
-const SUMMARIES_MISSED = 3;
+const MAX_MISSED_SUMMARIES = 3;
 /**
  * Time allowed for a worker handover, in addition to the stop grace period: waiting for the lease (60 s), starting a
  * process (30 s) and slow SSH logins.
  */
-const HANDOVER = Duration.minutes(2);
-const LONGEST_LOOK = Duration.minutes(1);
+const HANDOVER_ALLOWANCE = Duration.minutes(2);
+const MAX_WATCH_POLL_INTERVAL = Duration.minutes(1);
 
 export interface CutoverSettings {
   readonly environment: string;
   /** How long the platform must stay healthy after the traffic switch before legacy may be retired. */
   readonly watch: Duration;
   /** Interval at which the watch step polls the guardian's entries. */
-  readonly watchEvery: Duration;
+  readonly watchPollInterval: Duration;
   /** The guardian counts as down once it has written no entry for this long. */
   readonly guardianSilentAfter: Duration;
   /** Names of the rollback triggers. */
@@ -34,16 +34,16 @@ export interface CutoverSettings {
    * How long a trigger may stay inconclusive before it is considered to have no data. Its window would have filled by
    * then, even after a failover.
    */
-  readonly triggersJudgedWithin: Duration;
+  readonly triggerVerdictTimeout: Duration;
   /** Longest planned downtime of one step that stops or starts a worker. */
   readonly handoverDowntime: Duration;
   /** Number of test requests sent through the gateways to verify a traffic switch. */
   readonly trafficRequests: number;
-  readonly commands: Commands;
+  readonly commands: CutoverCommandHints;
 }
 
 /** Command lines to suggest to the operator, written for the selected environment. */
-export interface Commands {
+export interface CutoverCommandHints {
   readonly plan: string;
   readonly run: string;
   readonly rollBack: string;
@@ -65,20 +65,21 @@ export interface Commands {
 }
 
 export function cutoverSettings(env: Environment): CutoverSettings {
-  const gvfx = gvfxFor(env.name);
-  const lease = leaseCommands(env);
+  const gvfx = gvfxInvocation(env.name);
+  const lease = leaseCommandHints(env);
   const cutover = `${gvfx} cutover`;
   const summaries = guardianSummaryInterval(env);
   return {
     environment: env.name,
     watch: env.cutover.watch,
-    watchEvery: summaries.milliseconds < LONGEST_LOOK.milliseconds ? summaries : LONGEST_LOOK,
-    guardianSilentAfter: Duration.ms(SUMMARIES_MISSED * summaries.milliseconds),
+    watchPollInterval:
+      summaries.milliseconds < MAX_WATCH_POLL_INTERVAL.milliseconds ? summaries : MAX_WATCH_POLL_INTERVAL,
+    guardianSilentAfter: Duration.ms(MAX_MISSED_SUMMARIES * summaries.milliseconds),
     triggers: Object.keys(env.cutover.rollback),
-    triggersJudgedWithin: Duration.ms(
+    triggerVerdictTimeout: Duration.ms(
       Math.max(...Object.values(env.cutover.rollback).map(({ window }) => window.milliseconds)),
     ).plus(FAILOVER_BUDGET),
-    handoverDowntime: env.dataMove.stopGrace.plus(HANDOVER),
+    handoverDowntime: env.dataMove.stopGrace.plus(HANDOVER_ALLOWANCE),
     trafficRequests: env.cutover.trafficRequests,
     commands: {
       plan: `${cutover} plan`,
@@ -96,7 +97,7 @@ export function cutoverSettings(env: Environment): CutoverSettings {
       sections: `${gvfx} sections`,
       diff: commandHints(env).diffStack,
       deploy: commandHints(env).deployStack,
-      seeLegacyWorker: lease.seeLegacy,
+      seeLegacyWorker: lease.listLegacyWorkers,
     },
   };
 }

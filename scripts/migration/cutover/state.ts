@@ -1,7 +1,7 @@
 /** Derives a cutover's state by replaying its ledger entries. Performs no I/O. */
-import type { Entry, Facts, Plan } from "./entry";
+import type { LedgerEntry, StepFacts, Plan } from "./ledger-entry";
 
-export interface Stop {
+export interface StopReason {
   readonly step: string;
   readonly why: "fail" | "inconclusive" | "triggered";
   readonly detail: string;
@@ -22,50 +22,50 @@ export interface LedgerState {
   /** Steps that passed or were accepted under the latest plan only. */
   readonly passedInPlan: ReadonlySet<string>;
   /** Steps of the latest plan that started but have no result, as when their process was killed. */
-  readonly broken: ReadonlySet<string>;
+  readonly interruptedInPlan: ReadonlySet<string>;
   /**
    * Steps that started but have no result, across all plans of the current cutover or rollback. A plan that resumes it
    * may find their changes partly applied.
    */
-  readonly midway: ReadonlySet<string>;
+  readonly interrupted: ReadonlySet<string>;
   /** The gate or trigger that stopped the cutover, or undefined if none did. */
-  readonly stop: Stop | undefined;
+  readonly stop: StopReason | undefined;
   /** Forward steps started since the last finished rollback. A rollback may have to revert their changes. */
-  readonly begunForward: ReadonlySet<string>;
+  readonly startedForwardSteps: ReadonlySet<string>;
   /** Each step's latest facts since the forward cutover began. A rollback can still read the forward steps' facts. */
-  readonly facts: ReadonlyMap<string, Facts>;
+  readonly facts: ReadonlyMap<string, StepFacts>;
 }
 
-export function replayLedger(entries: readonly Entry[]): LedgerState {
+export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
   let plan: Plan | undefined;
   let finished = false;
   let passed = new Set<string>();
   let passedInPlan = new Set<string>();
-  let broken = new Set<string>();
-  let midway = new Set<string>();
-  let stop: Stop | undefined;
-  const begunForward = new Set<string>();
-  const facts = new Map<string, Facts>();
+  let interruptedInPlan = new Set<string>();
+  let interrupted = new Set<string>();
+  let stop: StopReason | undefined;
+  const startedForwardSteps = new Set<string>();
+  const facts = new Map<string, StepFacts>();
   for (const { at, body } of entries) {
     switch (body.kind) {
       case "plan":
         if (plan?.direction !== body.plan.direction || finished) {
-          [passed, midway] = [new Set(), new Set()];
+          [passed, interrupted] = [new Set(), new Set()];
           // A new cutover discards the previous one's facts, so that its watch period starts from zero.
           if (body.plan.direction === "forward") facts.clear();
         }
         ({ plan } = body);
-        [finished, passedInPlan, broken, stop] = [false, new Set(), new Set(), undefined];
+        [finished, passedInPlan, interruptedInPlan, stop] = [false, new Set(), new Set(), undefined];
         break;
       case "began":
-        broken.add(body.step);
-        midway.add(body.step);
+        interruptedInPlan.add(body.step);
+        interrupted.add(body.step);
         stop = undefined;
-        if (plan?.direction === "forward") begunForward.add(body.step);
+        if (plan?.direction === "forward") startedForwardSteps.add(body.step);
         break;
       case "ended":
-        broken.delete(body.step);
-        midway.delete(body.step);
+        interruptedInPlan.delete(body.step);
+        interrupted.delete(body.step);
         facts.set(body.step, body.facts);
         passed.delete(body.step);
         if (body.verdict === "pass") {
@@ -83,8 +83,8 @@ export function replayLedger(entries: readonly Entry[]): LedgerState {
         break;
       case "finished":
         finished = true;
-        if (plan?.direction === "roll-back") begunForward.clear();
+        if (plan?.direction === "roll-back") startedForwardSteps.clear();
     }
   }
-  return { plan, finished, passed, passedInPlan, broken, midway, stop, begunForward, facts };
+  return { plan, finished, passed, passedInPlan, interruptedInPlan, interrupted, stop, startedForwardSteps, facts };
 }

@@ -5,7 +5,7 @@
 import type { Duration } from "../../../contracts/units";
 import type { Outcome } from "../../command/outcome";
 import type { DowntimeClaim } from "../downtime";
-import type { Facts } from "./entry";
+import type { StepFacts } from "./ledger-entry";
 import type { StepText } from "../../procedure/step";
 
 /**
@@ -14,7 +14,7 @@ import type { StepText } from "../../procedure/step";
  */
 export type StepKind = "check" | "change";
 
-export type StepOutcome = Outcome & { readonly facts?: Facts };
+export type StepOutcome = Outcome & { readonly facts?: StepFacts };
 
 /** Marks the outcome of a change step that changed nothing, so that the step does not keep the cutover's claim held. */
 export const markUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
@@ -45,7 +45,7 @@ export interface StepContext<World> {
   /** The cutover's claim, for a step that declares planned downtime itself. */
   readonly claim?: DowntimeClaim;
   /** Returns the facts that a step last recorded, or undefined if it has no result yet. */
-  fact(step: string): Facts | undefined;
+  fact(step: string): StepFacts | undefined;
   /** Prints a progress line for the operator. */
   say(line: string): void;
   readonly signal: AbortSignal;

@@ -1,6 +1,6 @@
 /** Computes from the guardian's entries how much healthy time the cutover's watch has accumulated. Performs no I/O. */
 import { Duration } from "../../../contracts/units";
-import { judgements, type GuardianEntry } from "./guardian";
+import { extractTriggerVerdicts, type GuardianEntry } from "./guardian";
 
 /**
  * Worker downtime that the watch tolerates. A failover takes up to 45 s (LONGEST_GAP); the rest covers the new worker's
@@ -8,11 +8,11 @@ import { judgements, type GuardianEntry } from "./guardian";
  */
 export const FAILOVER_BUDGET = Duration.minutes(2);
 /** Outages within this window add up, so a crash loop of short outages also exceeds the failover budget. */
-export const BUDGET_WINDOW = Duration.hours(1);
-export const BUDGET_TEXT = `${FAILOVER_BUDGET} in any ${BUDGET_WINDOW}`;
+export const FAILOVER_BUDGET_WINDOW = Duration.hours(1);
+export const FAILOVER_BUDGET_TEXT = `${FAILOVER_BUDGET} in any ${FAILOVER_BUDGET_WINDOW}`;
 
-const TRADING = "trading";
-const NOT_JUDGED = { verdict: "inconclusive", reason: "the guardian has recorded no verdict" };
+const TRADING_CHECK = "trading";
+const MISSING_VERDICT = { verdict: "inconclusive", reason: "the guardian has recorded no verdict" };
 
 /** The state of the cutover's watch. Timestamps are milliseconds since the epoch. */
 export interface WatchProgress {
@@ -27,7 +27,7 @@ export interface WatchProgress {
   readonly outdatedGuardian: boolean;
 }
 
-interface Span {
+interface TimeSpan {
   readonly from: number;
   readonly to: number;
 }
@@ -38,40 +38,43 @@ interface Span {
  */
 export function measureWatch(
   entries: readonly GuardianEntry[],
-  { from, to }: Span,
+  { from, to }: TimeSpan,
   triggers: readonly string[],
 ): WatchProgress {
-  const names = [TRADING, ...triggers];
+  const names = [TRADING_CHECK, ...triggers];
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
-  const standing = new Map<string, typeof NOT_JUDGED>();
-  const judged = (name: string) => standing.get(name) ?? NOT_JUDGED;
-  const notPassing = () => names.filter((name) => judged(name).verdict !== "pass");
+  const latestVerdicts = new Map<string, typeof MISSING_VERDICT>();
+  const verdictOf = (name: string) => latestVerdicts.get(name) ?? MISSING_VERDICT;
+  const notPassing = () => names.filter((name) => verdictOf(name).verdict !== "pass");
   let healthyMs = 0;
-  let gaps: Span[] = [];
+  let gaps: TimeSpan[] = [];
   let breach: WatchProgress["breach"];
   let outdatedGuardian = false;
 
   for (const [index, entry] of sorted.entries()) {
-    if (entry.kind === "start") standing.clear();
-    for (const [name, judgement] of judgements(entry, names)) standing.set(name, judgement);
-    if (entry.kind === TRADING)
-      standing.set(TRADING, { verdict: entry.verdict ?? NOT_JUDGED.verdict, reason: entry.reason ?? "" });
-    if (entry.kind === "summary") outdatedGuardian = entry[TRADING] === undefined;
-    else if (entry.kind === "start" || entry.kind === TRADING) outdatedGuardian = false;
+    if (entry.kind === "start") latestVerdicts.clear();
+    for (const [name, judgement] of extractTriggerVerdicts(entry, names)) latestVerdicts.set(name, judgement);
+    if (entry.kind === TRADING_CHECK)
+      latestVerdicts.set(TRADING_CHECK, {
+        verdict: entry.verdict ?? MISSING_VERDICT.verdict,
+        reason: entry.reason ?? "",
+      });
+    if (entry.kind === "summary") outdatedGuardian = entry[TRADING_CHECK] === undefined;
+    else if (entry.kind === "start" || entry.kind === TRADING_CHECK) outdatedGuardian = false;
 
     const next = sorted.at(index + 1);
     const span = { from: Math.max(from, Date.parse(entry.at)), to: Math.min(to, next ? Date.parse(next.at) : to) };
     if (span.to < span.from) continue;
-    if (judged(TRADING).verdict === "pass") {
+    if (verdictOf(TRADING_CHECK).verdict === "pass") {
       breach &&= { ...breach, recovered: true };
-      if (notPassing().length === 0) healthyMs += provenMs(entry, next, span);
+      if (notPassing().length === 0) healthyMs += monitoredMs(entry, next, span);
     } else if (breach?.recovered === false) {
-      breach = { ...breach, ...judged(TRADING) };
+      breach = { ...breach, ...verdictOf(TRADING_CHECK) };
     } else {
-      const exceededAt = span.from + FAILOVER_BUDGET.milliseconds - spentMs(gaps, span.from);
+      const exceededAt = span.from + FAILOVER_BUDGET.milliseconds - spentBudgetMs(gaps, span.from);
       gaps.push(span);
       if (span.to > exceededAt) {
-        breach = { at: exceededAt, recovered: false, ...judged(TRADING) };
+        breach = { at: exceededAt, recovered: false, ...verdictOf(TRADING_CHECK) };
         healthyMs = 0;
         gaps = [];
       }
@@ -80,7 +83,7 @@ export function measureWatch(
   return {
     healthyMs,
     breach,
-    pending: notPassing().map((name) => `${name}: ${judged(name).reason}`),
+    pending: notPassing().map((name) => `${name}: ${verdictOf(name).reason}`),
     outdatedGuardian,
   };
 }
@@ -90,12 +93,12 @@ export function measureWatch(
  * It may have been down before a restart or after its newest entry, so there a verdict counts for at most the failover
  * budget.
  */
-function provenMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: Span): number {
+function monitoredMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: TimeSpan): number {
   if (next && next.kind !== "start") return to - from;
   return Math.max(0, Math.min(to, Date.parse(entry.at) + FAILOVER_BUDGET.milliseconds) - from);
 }
 
-function spentMs(gaps: readonly Span[], at: number): number {
-  const windowStart = at - BUDGET_WINDOW.milliseconds;
+function spentBudgetMs(gaps: readonly TimeSpan[], at: number): number {
+  const windowStart = at - FAILOVER_BUDGET_WINDOW.milliseconds;
   return gaps.reduce((sum, { from, to }) => sum + Math.max(0, to - Math.max(from, windowStart)), 0);
 }

@@ -3,7 +3,7 @@
  * effects, and every change is idempotent.
  */
 import type { Outcome } from "../../command/outcome";
-import type { GiveResult } from "../../worker/give";
+import type { HandoverResult } from "../../worker/handover";
 import type { Side } from "../../systems/sides";
 import type { DowntimeClaim } from "../downtime";
 import type { GuardianEntry } from "./guardian";
@@ -27,7 +27,7 @@ export interface LegacyWorkerStatus {
 }
 
 /** Controls the app's processes on the legacy host. Every method throws if the host is unreachable. */
-export interface Legacy {
+export interface LegacyProcesses {
   worker(): Promise<LegacyWorkerStatus>;
   /**
    * Verifies the identity of the process in the pid file, stops it, and waits until it has exited.
@@ -43,7 +43,7 @@ export interface Legacy {
   convexUrls(): Promise<ReadonlyMap<string, string>>;
 }
 
-export interface Switches {
+export interface CutoverSwitches {
   readonly owner: string | undefined;
   readonly traffic: string | undefined;
   readonly sections: string | undefined;
@@ -57,7 +57,7 @@ export interface WorkerLease {
    */
   holder(): Promise<Side | "other" | undefined>;
   /** Sets the worker's owner by check-and-set, and waits until that side's worker holds the lease. */
-  give(to: Side, options: { readonly legacyWorkerStopped: boolean }, signal: AbortSignal): Promise<GiveResult>;
+  give(to: Side, options: { readonly legacyWorkerStopped: boolean }, signal: AbortSignal): Promise<HandoverResult>;
   /**
    * Sets the worker's owner without waiting for the lease, for a side whose worker does not use it.
    * @throws Error if another client sets the owner concurrently
@@ -80,14 +80,14 @@ export interface WorkerProcess {
 }
 
 /** The workers found in the process lists of all machines. */
-export interface Workers {
+export interface WorkerInventory {
   readonly seen: readonly WorkerProcess[];
   /** Machines that could not be inspected, each with the reason. They may be running a worker. */
   readonly hidden: readonly string[];
 }
 
 /** Results of test requests sent through the gateways. */
-export interface TrafficStatus {
+export interface TrafficCheckResult {
   readonly requests: number;
   readonly failed: number;
   readonly bySide: Readonly<Record<Side, number>>;
@@ -111,9 +111,9 @@ export interface GuardianStatus {
 }
 
 export interface CutoverWorld {
-  readonly legacy: Legacy;
+  readonly legacy: LegacyProcesses;
   readonly lease: WorkerLease;
-  switches(): Promise<Switches>;
+  switches(): Promise<CutoverSwitches>;
   /**
    * Sets a switch in Consul, by check-and-set against the value just read.
    * @throws Error if another client changed it in between
@@ -128,12 +128,12 @@ export interface CutoverWorld {
   /** Returns the data move's recorded verdict, and the local path of its snapshot. */
   dataMove(): Promise<{ readonly verdict: string | undefined; readonly snapshot: string | undefined }>;
   /** Returns whether the snapshot file exists and passes validation. */
-  snapshotKept(path: string): Promise<boolean>;
+  isSnapshotIntact(path: string): Promise<boolean>;
   smoke(side: Side, signal: AbortSignal): Promise<Outcome>;
   coverage(signal: AbortSignal): Promise<Outcome>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<Outcome>;
-  workers(): Promise<Workers>;
-  traffic(requests: number, signal: AbortSignal): Promise<TrafficStatus>;
+  workers(): Promise<WorkerInventory>;
+  traffic(requests: number, signal: AbortSignal): Promise<TrafficCheckResult>;
   /** Checks in the platform's database that every live feed has recent rows, and that new rows arrive. */
   freshData(signal: AbortSignal): Promise<Outcome>;
   /** Returns the guardian's entries from `since` onwards, and the last entry before that time. */
@@ -141,7 +141,7 @@ export interface CutoverWorld {
   /** Evaluates the rollback triggers from the guardian's latest entries. */
   triggers(): Promise<Outcome>;
   /** Undoes the data move, as `gvfx data move undo` does, so that legacy uses its own Convex again. */
-  dataBack(signal: AbortSignal, claim?: DowntimeClaim): Promise<StepOutcome>;
+  undoDataMove(signal: AbortSignal, claim?: DowntimeClaim): Promise<StepOutcome>;
   /** Records the verdict of the "watch" gate in Consul. Terraform reads it before legacy is retired. */
   recordWatch(verdict: "pass" | "none"): Promise<void>;
   readonly clock: { now(): Date; wait(ms: number, signal: AbortSignal): Promise<void> };

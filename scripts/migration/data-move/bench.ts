@@ -12,16 +12,16 @@ import { loadEnvironment } from "../../../environments/load";
 import { errorMessage, formatColumns } from "../../command/format";
 import { writeDataset } from "../../data/dataset/write";
 import type { HaltEstimate } from "./estimate";
-import type { MoveStatus } from "./text";
+import type { MoveStatus } from "./status";
 import { run } from "../../systems/run";
 
 /** Fraction of the data set's bytes that are stored files (model artefacts). Most of the app's data is market data. */
-const FILE_SHARE = 0.25;
+const STORED_FILE_FRACTION = 0.25;
 /** Size on disk of one row of `bingx_trades`. */
-const TRADE_BYTES = 117;
+const TRADE_ROW_BYTES = 117;
 
 /** Runs `gvfx data ...` in the lab, never in the environment that the shell has selected. */
-async function gvfxData(args: readonly string[], accept: readonly number[] = [0]): Promise<string> {
+async function runGvfxData(args: readonly string[], accept: readonly number[] = [0]): Promise<string> {
   console.error(`${new Date().toISOString()} gvfx data ${args.join(" ")}`);
   const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "data", ...args], {
     env: { GVFX_ENV: "lab", CI: "true" },
@@ -32,8 +32,8 @@ async function gvfxData(args: readonly string[], accept: readonly number[] = [0]
 }
 
 async function undoPreviousMove(): Promise<void> {
-  const previous = JSON.parse(await gvfxData(["move", "status", "--json"], [0, 1])) as MoveStatus | null;
-  if (previous && previous.state !== "undone") await gvfxData(["move", "undo", "--give-up-new-writes"]);
+  const previous = JSON.parse(await runGvfxData(["move", "status", "--json"], [0, 1])) as MoveStatus | null;
+  if (previous && previous.state !== "undone") await runGvfxData(["move", "undo", "--give-up-new-writes"]);
 }
 
 /** Replaces the data in legacy's Convex with a generated data set, and returns a description of it. */
@@ -43,13 +43,13 @@ async function fillConvex(size: Size): Promise<string> {
     const { path, bytes, documents, files } = await writeDataset(join(folder, "set.zip"), {
       seed: 1,
       bytes: size.bytes,
-      fileShare: FILE_SHARE,
+      fileShare: STORED_FILE_FRACTION,
     });
     // Exit code 1: the running worker adds rows before the import is compared with its file.
-    const report = await gvfxData(["import", path, "--to", "legacy", "--replace-everything", "--json"], [0, 1]);
+    const report = await runGvfxData(["import", path, "--to", "legacy", "--replace-everything", "--json"], [0, 1]);
     if (!(JSON.parse(report) as { imported?: boolean }).imported) throw new Error("the data set was not imported");
     const rows = Object.values(documents).reduce((sum, count) => sum + count, 0);
-    return `${(bytes / 1e9).toFixed(2)} GB: ${rows} documents, and ${files} files with ${FILE_SHARE * 100} % of the bytes`;
+    return `${(bytes / 1e9).toFixed(2)} GB: ${rows} documents, and ${files} files with ${STORED_FILE_FRACTION * 100} % of the bytes`;
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -57,7 +57,7 @@ async function fillConvex(size: Size): Promise<string> {
 
 /** Recreates a table of generated trades in legacy's Postgres, and returns a description of its size. */
 async function fillPostgres(size: Size): Promise<string> {
-  const rows = Math.round(size.bytes / TRADE_BYTES);
+  const rows = Math.round(size.bytes / TRADE_ROW_BYTES);
   const { host, port, database } = loadEnvironment("lab").dataMove.timescale!;
   const psql = ["psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-h", host, "-p", `${port}`, "-U", "legacy", database];
   const { output } = await run("docker", ["exec", "--interactive", "gvfx-lab-legacy", ...psql], {
@@ -76,7 +76,10 @@ async function fillPostgres(size: Size): Promise<string> {
  * Prints a table of the measured and estimated seconds per step.
  * @param planned the dry run's estimate
  */
-function printHalt({ steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus, planned: HaltEstimate | null): void {
+function printHaltTimings(
+  { steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus,
+  planned: HaltEstimate | null,
+): void {
   const estimates = [planned, estimate];
   const cells = (...seconds: readonly (number | undefined)[]): string[] => seconds.map((it) => it?.toFixed(0) ?? "");
   const rows = [
@@ -97,11 +100,11 @@ async function main([convex = "477MiB", postgres = "0MiB"]: readonly string[]): 
   console.log(`Postgres: ${await fillPostgres(sizes.postgres)}`);
   console.log(`Convex: ${await fillConvex(sizes.convex)}`);
   const move = ["move", "--replace-everything", "--json"];
-  const { estimate } = JSON.parse(await gvfxData([...move, "--dry-run"])) as { estimate: HaltEstimate | null };
-  const status = JSON.parse(await gvfxData(move)) as MoveStatus;
+  const { estimate } = JSON.parse(await runGvfxData([...move, "--dry-run"])) as { estimate: HaltEstimate | null };
+  const status = JSON.parse(await runGvfxData(move)) as MoveStatus;
   const load = loadavg().map((average) => average.toFixed(1));
   console.log(`${cpus().length} cores, ${(totalmem() / 2 ** 30).toFixed(0)} GiB; load average ${load.join(", ")}`);
-  printHalt(status, estimate);
+  printHaltTimings(status, estimate);
 }
 
 main(process.argv.slice(2)).catch((error: unknown) => {

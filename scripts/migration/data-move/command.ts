@@ -13,29 +13,29 @@ import { UserError } from "../../command/errors";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { formatJson } from "../../command/json";
 import { EXIT } from "../../command/exit-codes";
-import { explain } from "../../data/convex/explain";
+import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
-import type { Measurement } from "./estimate";
-import { JournalFile, lockMoves, moveId, moves, movesFolder, type MoveOptions } from "./journal";
-import { releaseEndedMoves, listStoredMoves, lastMove } from "./last-move";
+import type { MoveMeasurement } from "./estimate";
+import { JournalFile, lockMoves, createMoveId, listMoveIds, movesFolder, type MoveOptions } from "./journal";
+import { releaseEndedMoveClaims, listStoredMoves, findLastMove } from "./stored-moves";
 import { readMeasurements } from "./measurements";
-import { moveWorld, type MoveAccess } from "./move-world";
+import { createMoveWorld, type MoveWorldOptions } from "./move-world";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
-import { PLAN } from "./plan";
+import { MOVE_STEPS } from "./plan";
 import { moveSettings } from "./settings";
-import { refusal, type MoveSettings } from "./step";
-import { HALTED_BY_HAND } from "./steps/freeze";
-import { describeComparison, describeHalt, describeLeftBehind, runPreflight } from "./steps/preflight";
-import { moveStatus, formatFreeze, formatStatus } from "./text";
-import type { World } from "./world";
+import { refusalError, type MoveSettings } from "./step";
+import { HALTED_BY_HAND_FLAG } from "./steps/freeze";
+import { describeSettingFindings, describeHaltEstimate, describeUnmovedObject, runPreflight } from "./steps/preflight";
+import { moveStatus, formatFreeze, formatStatus } from "./status";
+import type { MoveWorld } from "./world";
 
 export interface MoveDependencies extends CommandIo {
   /**
    * Creates the clients that a move uses. Tests replace it.
    * @default connects to the environment's machines
    */
-  readonly world?: (connection: Connection, access: MoveAccess) => Promise<World>;
+  readonly world?: (connection: Connection, access: MoveWorldOptions) => Promise<MoveWorld>;
   /**
    * Returns the local folder that stores the moves' journals and snapshots.
    * @default .gvfx/<environment>/data/move
@@ -43,7 +43,7 @@ export interface MoveDependencies extends CommandIo {
   readonly folder?: (env: Environment) => string;
 }
 
-interface Flags {
+interface MoveFlags {
   readonly resume: boolean;
   readonly dryRun: boolean;
   readonly replaceEverything: boolean;
@@ -58,15 +58,15 @@ interface UndoFlags {
 }
 
 /** The local folder of data moves, locked by this process, and a function that connects to the environment. */
-interface LockedMoves {
+interface LockedMoveFolder {
   readonly folder: string;
-  readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<World>;
+  readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<MoveWorld>;
 }
 
 export function moveCommands(environment: () => Environment, io: MoveDependencies = {}): Command[] {
-  const { world = moveWorld, folder: folderOf = (env) => movesFolder(env.name) } = io;
+  const { world = createMoveWorld, folder: folderOf = (env) => movesFolder(env.name) } = io;
   const run = createActionFactory(environment, io, {
-    explain,
+    explain: explainConvexError,
     interrupt: {
       notice: ({ env }) =>
         `stopping at the next safe point; to check the state: ${moveSettings(env).commands.move} status`,
@@ -79,10 +79,10 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   const withMovesLocked = async (
     { env, connection, variables, progress, say, signal }: CommandContext,
     appSource: string | undefined,
-    work: (opened: LockedMoves) => Promise<number>,
+    work: (opened: LockedMoveFolder) => Promise<number>,
   ): Promise<number> => {
     const folder = folderOf(env);
-    const open: LockedMoves["open"] = ({ acceptMixedNumbers = false } = {}) =>
+    const open: LockedMoveFolder["open"] = ({ acceptMixedNumbers = false } = {}) =>
       world(connection, {
         checkout: appSource ?? (variables.GVFX_APP_SOURCE?.trim() || undefined),
         acceptMixedNumbers,
@@ -99,21 +99,21 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
    */
   const runAndReport = async (
     { json, write, logError, now }: CommandContext,
-    mover: MoveRunOptions,
+    runOptions: MoveRunOptions,
     what: () => Promise<void>,
   ): Promise<number> => {
     const printStatus = (error?: unknown): void => {
-      const status = moveStatus(mover.journal.entries(), mover.settings, now());
-      if (json) write(formatJson({ ...status, error: error === undefined ? null : explain(error) }));
+      const status = moveStatus(runOptions.journal.entries(), runOptions.settings, now());
+      if (json) write(formatJson({ ...status, error: error === undefined ? null : explainConvexError(error) }));
       else if (error === undefined) write(formatStatus(status));
       else logError([...formatFreeze(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
     };
     try {
       await what();
     } catch (error) {
-      if (!json) logError(`Stopped: ${mover.signal.aborted ? "interrupted" : explain(error)}`);
+      if (!json) logError(`Stopped: ${runOptions.signal.aborted ? "interrupted" : explainConvexError(error)}`);
       printStatus(error);
-      if (mover.signal.aborted) return EXIT.interrupted;
+      if (runOptions.signal.aborted) return EXIT.interrupted;
       // A conflicting claim is not a failed check of the move: it keeps exit code 2, as in earlier releases.
       return error instanceof UserError && error.options.problems ? EXIT.failed : EXIT.error;
     }
@@ -151,47 +151,49 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       "app checkout to deploy the Convex functions from; must contain the pinned commit (default: GVFX_APP_SOURCE, else the environment's repository)",
     )
     .option("--json", "print the result as JSON", false)
-    .addHelpText("after", HELP)
+    .addHelpText("after", MOVE_HELP)
     .action(
-      run((task, flags: Flags) =>
+      run((task, flags: MoveFlags) =>
         withMovesLocked(task, flags.appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
           const settings = moveSettings(env);
-          const kept = listStoredMoves(folder);
-          const last = lastMove(kept);
+          const storedMoves = listStoredMoves(folder);
+          const last = findLastMove(storedMoves);
           const unfinished =
             last && ["open", "undoing"].includes(replayJournal(last.journal.entries()).state) ? last.id : undefined;
           if (flags.dryRun && flags.resume)
-            throw refusal([
+            throw refusalError([
               `--dry-run and --resume are mutually exclusive. To check the move: ${settings.commands.move} status`,
             ]);
-          const measurements = readMeasurements(kept);
+          const measurements = readMeasurements(storedMoves);
           if (flags.dryRun) return dryRun(task, await open(flags), flags, measurements);
-          if (flags.resume && !unfinished) await releaseEndedMoves(kept, (await open(flags)).keys);
+          if (flags.resume && !unfinished) await releaseEndedMoveClaims(storedMoves, (await open(flags)).keys);
           if (flags.resume !== (unfinished !== undefined))
-            throw refusal([
+            throw refusalError([
               unfinished
                 ? `the data move ${unfinished} is unfinished. Fix: resume it (${settings.commands.resume}) or undo it (${settings.commands.undo}). ` +
                   `See: ${settings.commands.move} status`
                 : `"${env.name}" has no unfinished data move. To start one: ${settings.commands.move}`,
             ]);
-          const id = unfinished ?? freshId(folder, now());
+          const id = unfinished ?? uniqueMoveId(folder, now());
           const journal = new JournalFile(join(folder, id), now);
           const [start] = journal.entries();
           if (start?.event === "start") requireSameOptions(flags, start.options, id, settings.commands);
           const opened = await open(start?.event === "start" ? start.options : flags);
           if (!start)
-            journal.append({ event: "start", move: id, environment: env.name, options: optionsOf(flags, opened) });
+            journal.append({ event: "start", move: id, environment: env.name, options: toMoveOptions(flags, opened) });
           else if (start.event === "start" && start.options.app !== opened.app.name)
-            throw refusal([
+            throw refusalError([
               `the data move ${id} was started with the app's functions from ${start.options.app}, ` +
                 `but would resume with ${opened.app.name}. Fix: use the same source (--app-source, dataMove.app), or undo it: ` +
                 `${settings.commands.undo}`,
             ]);
           if (replayJournal(journal.entries()).state === "undoing")
-            throw refusal([`the data move ${id} is being undone. Fix: finish the undo: ${settings.commands.undo}`]);
+            throw refusalError([
+              `the data move ${id} is being undone. Fix: finish the undo: ${settings.commands.undo}`,
+            ]);
           say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
-          const mover = {
+          const runOptions = {
             world: opened,
             settings,
             journal,
@@ -201,8 +203,8 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             say,
             signal,
           };
-          const status = await runAndReport(task, mover, () => performMove(mover));
-          if (status === EXIT.ok) saveRecord(join(folder, id), (await opened.keys.evidence()).record);
+          const status = await runAndReport(task, runOptions, () => performMove(runOptions));
+          if (status === EXIT.ok) saveEvidenceRecord(join(folder, id), (await opened.keys.evidence()).record);
           return status;
         }),
       ),
@@ -213,7 +215,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
    * remaining steps.
    */
   const requireSameOptions = (
-    flags: Flags,
+    flags: MoveFlags,
     begun: MoveOptions,
     id: string,
     commands: MoveSettings["commands"],
@@ -224,7 +226,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       ...(flags.acceptMixedNumbers && !begun.acceptMixedNumbers ? ["--accept-mixed-numbers"] : []),
     ];
     if (added.length > 0)
-      throw refusal([
+      throw refusalError([
         `the data move ${id} was started without ${added.join(" and ")}, and resumes with its original options, ` +
           `so ${added.length > 1 ? "they" : "it"} would be ignored. ` +
           `Fix: omit ${added.length > 1 ? "them" : "it"}, or undo and start over: ${commands.undo}; ` +
@@ -234,14 +236,19 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
 
   const dryRun = async (
     { env, printResult }: CommandContext,
-    opened: World,
-    flags: Flags,
-    measurements: readonly Measurement[],
+    opened: MoveWorld,
+    flags: MoveFlags,
+    measurements: readonly MoveMeasurement[],
   ): Promise<number> => {
     const settings = moveSettings(env);
-    const findings = await runPreflight({ world: opened, settings, options: optionsOf(flags, opened), measurements });
+    const findings = await runPreflight({
+      world: opened,
+      settings,
+      options: toMoveOptions(flags, opened),
+      measurements,
+    });
     const { problems, facts, estimate = null, estimateError, settingDifferences, settingsError } = findings;
-    const steps = PLAN.map(({ id, title, phase }) => ({ step: id, title, phase }));
+    const steps = MOVE_STEPS.map(({ id, title, phase }) => ({ step: id, title, phase }));
     const leftBehind = facts?.leftBehind;
     printResult(
       {
@@ -256,21 +263,23 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       },
       () =>
         [
-          ...PLAN.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
+          ...MOVE_STEPS.map(
+            ({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`,
+          ),
           "",
-          ...describeHalt(findings, settings),
+          ...describeHaltEstimate(findings, settings),
           "",
-          ...(leftBehind ?? []).map(describeLeftBehind),
-          ...describeComparison(findings),
-          problems.length === 0 ? "No problems found. Nothing was changed." : refusal(problems).message,
+          ...(leftBehind ?? []).map(describeUnmovedObject),
+          ...describeSettingFindings(findings),
+          problems.length === 0 ? "No problems found. Nothing was changed." : refusalError(problems).message,
         ].join("\n"),
     );
     return problems.length === 0 ? EXIT.ok : EXIT.failed;
   };
 
-  const freshId = (folder: string, now: Date): string => {
-    const id = moveId(now);
-    return moves(folder).includes(id) ? `${id}-${randomUUID().slice(0, 4)}` : id;
+  const uniqueMoveId = (folder: string, now: Date): string => {
+    const id = createMoveId(now);
+    return listMoveIds(folder).includes(id) ? `${id}-${randomUUID().slice(0, 4)}` : id;
   };
 
   move
@@ -285,15 +294,15 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       run(
         ({ env, now, printResult }) => {
           const folder = folderOf(env);
-          const kept = listStoredMoves(folder);
-          const last = lastMove(kept) ?? kept.at(0);
+          const storedMoves = listStoredMoves(folder);
+          const last = findLastMove(storedMoves) ?? storedMoves.at(0);
           const status = last ? moveStatus(last.journal.entries(), moveSettings(env), now()) : null;
           printResult(status, () =>
             status ? formatStatus(status) : `No data move of "${env.name}" was started on this machine.`,
           );
           return status && ["open", "undoing"].includes(status.state) ? EXIT.failed : EXIT.ok;
         },
-        { explain },
+        { explain: explainConvexError },
       ),
     );
 
@@ -306,7 +315,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       false,
     )
     .option(
-      HALTED_BY_HAND,
+      HALTED_BY_HAND_FLAG,
       "after the thaw, when the legacy API cannot halt trading: confirm that trading is halted and no order is open at the exchange",
       false,
     )
@@ -319,21 +328,21 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     )
     .action(
       run((task, { giveUpNewWrites, tradingHaltedByHand }: UndoFlags, command: Command) =>
-        withMovesLocked(task, command.optsWithGlobals<Flags>().appSource, async ({ folder, open }) => {
+        withMovesLocked(task, command.optsWithGlobals<MoveFlags>().appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
-          const last = lastMove(listStoredMoves(folder, now));
-          if (!last) throw refusal([`no data move of "${env.name}" was started on this machine`]);
+          const last = findLastMove(listStoredMoves(folder, now));
+          if (!last) throw refusalError([`no data move of "${env.name}" was started on this machine`]);
           const { id, journal } = last;
           const { state } = replayJournal(journal.entries());
-          if (state === "undone") throw refusal([`the data move ${id} is already undone`]);
+          if (state === "undone") throw refusalError([`the data move ${id} is already undone`]);
           if (state === "finished" && !giveUpNewWrites)
-            throw refusal([
+            throw refusalError([
               `the data move ${id} is finished, and the legacy processes have written to the platform's Convex since. ` +
                 `To undo it and discard those writes: ${moveSettings(env).commands.undo} --give-up-new-writes; to keep them: ` +
                 `export the data and import it into legacy's Convex (docs/guides/data-move.md)`,
             ]);
           const [start] = journal.entries();
-          const mover = {
+          const runOptions = {
             world: await open(start?.event === "start" ? start.options : {}),
             settings: moveSettings(env),
             journal,
@@ -342,14 +351,17 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             say,
             signal,
           };
-          return runAndReport(task, mover, () => undoMove(mover, giveUpNewWrites, tradingHaltedByHand));
+          return runAndReport(task, runOptions, () => undoMove(runOptions, giveUpNewWrites, tradingHaltedByHand));
         }),
       ),
     );
   return [move];
 }
 
-const optionsOf = ({ replaceEverything, appCannotTrade, acceptMixedNumbers }: Flags, { app }: World): MoveOptions => ({
+const toMoveOptions = (
+  { replaceEverything, appCannotTrade, acceptMixedNumbers }: MoveFlags,
+  { app }: MoveWorld,
+): MoveOptions => ({
   replaceEverything,
   appCannotTrade,
   acceptMixedNumbers,
@@ -357,13 +369,13 @@ const optionsOf = ({ replaceEverything, appCannotTrade, acceptMixedNumbers }: Fl
 });
 
 /** Saves a copy of the move's evidence record next to its journal, for operators without access to Consul. */
-function saveRecord(folder: string, record: string | undefined): void {
+function saveEvidenceRecord(folder: string, record: string | undefined): void {
   if (record === undefined) return;
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   writeFileSync(join(folder, "record.json"), `${record}\n`, { mode: 0o600 });
 }
 
-const HELP = `
+const MOVE_HELP = `
 The preflight reports all problems before anything changes. The freeze is timed from the moment the kill switch is
 enabled. Legacy's CONVEX_URL changes only after the validation is recorded in Consul. After a kill or an interrupt,
 use --resume. Until the processes restart, \`gvfx data move undo\` reverts the move without loss.

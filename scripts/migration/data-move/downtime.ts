@@ -2,36 +2,43 @@
 import { Duration } from "../../../contracts/units";
 import type { Downtime } from "../../procedure/step";
 import { latestEstimate } from "./measurements";
-import { PLAN } from "./plan";
+import { MOVE_STEPS } from "./plan";
 import type { Step, StepContext } from "./step";
 
 /**
  * Minimum downtime allowed per step. Covers stopping or starting the worker and the API over SSH, and any data step on
  * a small database.
  */
-const BASE = Duration.minutes(10);
+const BASE_DOWNTIME = Duration.minutes(10);
 /**
  * Downtime allowed per step, as a multiple of the trial export's duration. An import also builds indexes, so it takes
  * several times as long as an export.
  */
-const TRIAL_EXPORTS = 10;
+const TRIAL_EXPORT_MULTIPLIER = 10;
 /**
  * Downtime allowed per step, as a multiple of its estimated duration. Covers what the trial export cannot predict: the
  * Postgres copy, and an import that was slow in an earlier move.
  */
-const ESTIMATES = 3;
+const ESTIMATE_MULTIPLIER = 3;
 
-const indexOf = (id: Step["id"]): number => PLAN.findIndex((step) => step.id === id);
+const stepIndex = (id: Step["id"]): number => MOVE_STEPS.findIndex((step) => step.id === id);
 
 /**
  * Returns the downtime allowed for a step or its undo. Returns undefined for steps before the worker stops or after its
  * first new write.
  */
-export function downtimeOf({ id }: Step, { settings, maybe }: StepContext, reason: string): Downtime | undefined {
-  if (indexOf(id) < indexOf("stop") || indexOf(id) > indexOf("writing")) return undefined;
+export function allowedDowntime(
+  { id }: Step,
+  { settings, optionalFact: maybe }: StepContext,
+  reason: string,
+): Downtime | undefined {
+  if (stepIndex(id) < stepIndex("stop") || stepIndex(id) > stepIndex("writing")) return undefined;
   if (id === "writing") return { reason, atMost: settings.writesWithin };
   const trial = maybe("trial");
   const estimated = latestEstimate({ trial, preflight: maybe("preflight") })?.steps.find(({ step }) => step === id);
-  const seconds = Math.max(TRIAL_EXPORTS * (trial?.seconds ?? 0), ESTIMATES * (estimated?.seconds ?? 0));
-  return { reason, atMost: BASE.plus(Duration.seconds(Math.ceil(seconds))) };
+  const seconds = Math.max(
+    TRIAL_EXPORT_MULTIPLIER * (trial?.seconds ?? 0),
+    ESTIMATE_MULTIPLIER * (estimated?.seconds ?? 0),
+  );
+  return { reason, atMost: BASE_DOWNTIME.plus(Duration.seconds(Math.ceil(seconds))) };
 }

@@ -18,7 +18,7 @@ export const DATA_STEPS = ["export", "import", "validate", "compare", "timescale
 export type DataStep = (typeof DATA_STEPS)[number];
 
 /** The data size and step durations that one move measured in this environment. */
-export interface Measurement {
+export interface MoveMeasurement {
   readonly move: string;
   readonly size: DataSize;
   /** Duration of each step. `trial` is one export of legacy's Convex. */
@@ -54,7 +54,7 @@ const GB = 1e9;
  * Reference rates in seconds per GB, measured with `npm run bench:move` on two cores against a test double of Convex.
  */
 const EXPORT_SECONDS_PER_GB = 40;
-const REFERENCE: Readonly<Record<DataStep, { exports: number; convex: number; postgres: number }>> = {
+const REFERENCE_RATES: Readonly<Record<DataStep, { exports: number; convex: number; postgres: number }>> = {
   export: { exports: 1, convex: 25, postgres: 0 },
   import: { exports: 0, convex: 240, postgres: 0 },
   validate: { exports: 0, convex: 30, postgres: 0 },
@@ -63,12 +63,12 @@ const REFERENCE: Readonly<Record<DataStep, { exports: number; convex: number; po
   evidence: { exports: 1, convex: 55, postgres: 45 },
 };
 /** Fixed time for setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
-const PROCESS_SECONDS = 30;
+const FIXED_OVERHEAD_SECONDS = 30;
 /**
  * Largest factor by which a measurement is scaled up. A measurement of much less data is mostly startup time, which
  * would be multiplied too.
  */
-const MAX_SCALE = 10;
+const MAX_EXTRAPOLATION_FACTOR = 10;
 
 export const snapshotBytes = (tables: readonly SnapshotTable[], files: SnapshotFiles | null | undefined): number =>
   tables.reduce((sum, { bytes }) => sum + bytes, files?.bytes ?? 0);
@@ -77,27 +77,32 @@ export const snapshotBytes = (tables: readonly SnapshotTable[], files: SnapshotF
  * Estimates the duration of the trading halt, in total and per step.
  * @param measurements of earlier moves, newest first
  */
-export function estimateHalt(size: DataSize, quietFor: Duration, measurements: readonly Measurement[]): HaltEstimate {
+export function estimateHalt(
+  size: DataSize,
+  quietFor: Duration,
+  measurements: readonly MoveMeasurement[],
+): HaltEstimate {
   const steps = DATA_STEPS.map((step) => estimateStep(step, size, measurements))
     .filter(({ seconds }) => seconds > 0)
     .map((step) => ({ ...step, seconds: Math.ceil(step.seconds) }));
-  const fixedSeconds = Math.ceil(quietFor.milliseconds / 1_000) + PROCESS_SECONDS;
+  const fixedSeconds = Math.ceil(quietFor.milliseconds / 1_000) + FIXED_OVERHEAD_SECONDS;
   return { seconds: steps.reduce((sum, { seconds }) => sum + seconds, fixedSeconds), size, steps, fixedSeconds };
 }
 
-function estimateStep(step: DataStep, size: DataSize, measurements: readonly Measurement[]): StepEstimate {
-  const reference = (of: DataSize): number => referenceSeconds(step, of, referenceExport(of));
+function estimateStep(step: DataStep, size: DataSize, measurements: readonly MoveMeasurement[]): StepEstimate {
+  const reference = (of: DataSize): number => referenceSeconds(step, of, referenceExportSeconds(of));
   const earlier = scaleMeasurement(step, size, measurements, reference);
   if (earlier) return { step, basis: "move", ...earlier };
-  const trial = REFERENCE[step].exports > 0 && scaleMeasurement("trial", size, measurements, referenceExport);
+  const trial =
+    REFERENCE_RATES[step].exports > 0 && scaleMeasurement("trial", size, measurements, referenceExportSeconds);
   if (trial) return { step, basis: "trial", ...trial, seconds: referenceSeconds(step, size, trial.seconds) };
   return { step, basis: "reference", seconds: reference(size) };
 }
 
-const referenceExport = ({ convexBytes }: DataSize): number => (EXPORT_SECONDS_PER_GB * convexBytes) / GB;
+const referenceExportSeconds = ({ convexBytes }: DataSize): number => (EXPORT_SECONDS_PER_GB * convexBytes) / GB;
 
 function referenceSeconds(step: DataStep, { convexBytes, postgresBytes }: DataSize, exportSeconds: number): number {
-  const { exports, convex, postgres } = REFERENCE[step];
+  const { exports, convex, postgres } = REFERENCE_RATES[step];
   return exports * exportSeconds + (convex * convexBytes + postgres * postgresBytes) / GB;
 }
 
@@ -106,14 +111,14 @@ function referenceSeconds(step: DataStep, { convexBytes, postgresBytes }: DataSi
  * @param work returns a value proportional to the step's duration for a given size
  */
 function scaleMeasurement(
-  step: keyof Measurement["seconds"],
+  step: keyof MoveMeasurement["seconds"],
   size: DataSize,
-  measurements: readonly Measurement[],
+  measurements: readonly MoveMeasurement[],
   work: (size: DataSize) => number,
 ): { readonly seconds: number; readonly measuredBy: string } | undefined {
   for (const { move, size: measured, seconds } of measurements) {
     const [took, scale] = [seconds[step], work(size) / work(measured)];
-    if (took !== undefined && scale <= MAX_SCALE) return { seconds: took * scale, measuredBy: move };
+    if (took !== undefined && scale <= MAX_EXTRAPOLATION_FACTOR) return { seconds: took * scale, measuredBy: move };
   }
   return undefined;
 }

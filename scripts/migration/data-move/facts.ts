@@ -4,7 +4,7 @@
  */
 import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
 import type { KillSwitch } from "../../systems/app/trading";
-import type { Writer } from "../../systems/legacy/types";
+import type { WriterProcess } from "../../systems/legacy/types";
 import type { HaltEstimate } from "./estimate";
 
 /** An env file in the legacy checkout, and the keys in it that the move changes. */
@@ -13,10 +13,10 @@ export interface EnvFile {
   readonly keys: readonly string[];
 }
 
-export interface Facts {
+export interface MoveFacts {
   readonly preflight: {
     /** The legacy processes that were running before the move, and are restarted after it. */
-    readonly running: readonly Writer[];
+    readonly running: readonly WriterProcess[];
     /** Env files that set CONVEX_URL, or TIMESCALE_URL if that database is moved too. Highest precedence first. */
     readonly envFiles: readonly EnvFile[];
     /** Number of rows in the platform's Convex before the move. */

@@ -6,7 +6,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { isRecord } from "../../command/json";
 import { JsonLinesFile as Lines } from "../../procedure/json-lines";
-import { lockFile } from "../../procedure/lock";
+import { acquireLockFile } from "../../procedure/lock";
 import type { KillSwitch } from "../../systems/app/trading";
 
 export interface MoveOptions {
@@ -26,7 +26,7 @@ export interface MoveOptions {
 /**
  * One line of the journal. `facts` holds a step's results for later steps and the undo, and must not contain secrets.
  */
-export type Entry = { readonly at: string } & (
+export type JournalEntry = { readonly at: string } & (
   | { readonly event: "start"; readonly move: string; readonly environment: string; readonly options: MoveOptions }
   | { readonly event: "begin"; readonly step: string }
   | { readonly event: "done"; readonly step: string; readonly facts: unknown }
@@ -48,19 +48,19 @@ export type Entry = { readonly at: string } & (
   | { readonly event: "undone" }
   | { readonly event: "finished" }
 );
-type Unstamped<T> = T extends Entry ? Omit<T, "at"> : never;
-export type NewEntry = Unstamped<Entry>;
+type WithoutTimestamp<T> = T extends JournalEntry ? Omit<T, "at"> : never;
+export type NewEntry = WithoutTimestamp<JournalEntry>;
 
 export interface Journal {
-  entries(): readonly Entry[];
+  entries(): readonly JournalEntry[];
   /** Appends an entry, and returns once it is written to disk. */
   append(entry: NewEntry): void;
 }
 
-const FILE = "journal.jsonl";
+const JOURNAL_FILE = "journal.jsonl";
 
 export class JournalFile implements Journal {
-  private readonly lines: Lines<Entry>;
+  private readonly lines: Lines<JournalEntry>;
 
   /**
    * Opens the journal in a move's folder.
@@ -70,21 +70,21 @@ export class JournalFile implements Journal {
     folder: string,
     private readonly now: () => Date = () => new Date(),
   ) {
-    const path = join(folder, FILE);
+    const path = join(folder, JOURNAL_FILE);
     this.lines = new Lines(path, (value, line) => {
-      if (isRecord(value) && typeof value.event === "string") return value as Entry;
+      if (isRecord(value) && typeof value.event === "string") return value as JournalEntry;
       throw new Error(
         `${path}: line ${line} is not a journal entry, so the move's progress is unknown. Nothing was changed. Fix: repair that line manually`,
       );
     });
   }
 
-  entries(): readonly Entry[] {
+  entries(): readonly JournalEntry[] {
     return this.lines.entries();
   }
 
   append(entry: NewEntry): void {
-    this.lines.append({ at: this.now().toISOString(), ...entry } as Entry);
+    this.lines.append({ at: this.now().toISOString(), ...entry } as JournalEntry);
   }
 }
 
@@ -92,15 +92,15 @@ export class JournalFile implements Journal {
 export const movesFolder = (environment: string): string => join(".gvfx", environment, "data", "move");
 
 /** Returns the ids of the moves in `folder`, oldest first. Each id is a timestamp and the name of a subfolder. */
-export function moves(folder: string): string[] {
+export function listMoveIds(folder: string): string[] {
   if (!existsSync(folder)) return [];
   return readdirSync(folder)
-    .filter((name) => existsSync(join(folder, name, FILE)))
+    .filter((name) => existsSync(join(folder, name, JOURNAL_FILE)))
     .sort();
 }
 
 /** Returns a move id that sorts chronologically, such as "20260101T120000Z". */
-export const moveId = (now: Date): string => now.toISOString().replace(/[-:]|\.\d+/g, "");
+export const createMoveId = (now: Date): string => now.toISOString().replace(/[-:]|\.\d+/g, "");
 
 /**
  * Takes a file lock that excludes a second `gvfx data move` for the same environment on this machine.
@@ -109,7 +109,7 @@ export const moveId = (now: Date): string => now.toISOString().replace(/[-:]|\.\
  */
 export function lockMoves(folder: string): () => void {
   const path = join(folder, "lock");
-  return lockFile(
+  return acquireLockFile(
     path,
     (pid) =>
       `a data move is already running (process ${pid}); wait for it, or stop it with Ctrl-C. If that process is something else: rm ${path}`,

@@ -1,26 +1,26 @@
 /** Extracts data sizes and step durations from the journals of the moves stored on this machine. */
-import { DATA_STEPS, snapshotBytes, type HaltEstimate, type Measurement } from "./estimate";
-import type { Facts } from "./facts";
-import type { Entry } from "./journal";
-import type { StoredMove } from "./last-move";
-import { secondsBetween } from "./record";
+import { DATA_STEPS, snapshotBytes, type HaltEstimate, type MoveMeasurement } from "./estimate";
+import type { MoveFacts } from "./facts";
+import type { JournalEntry } from "./journal";
+import type { StoredMove } from "./stored-moves";
+import { secondsBetween } from "./evidence-record";
 import { replayJournal } from "./state";
 
-export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journal">[]): Measurement[] {
-  return moves.flatMap(({ id, journal }) => measurementOf(id, journal.entries()) ?? []);
+export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journal">[]): MoveMeasurement[] {
+  return moves.flatMap(({ id, journal }) => extractMeasurement(id, journal.entries()) ?? []);
 }
 
 /**
  * Returns the halt estimate of the trial export, or else that of the preflight. Journals from earlier releases have
  * neither.
  */
-export function latestEstimate(facts: Partial<Pick<Facts, "preflight" | "trial">>): HaltEstimate | undefined {
+export function latestEstimate(facts: Partial<Pick<MoveFacts, "preflight" | "trial">>): HaltEstimate | undefined {
   return facts.trial?.estimate ?? facts.preflight?.estimate;
 }
 
-function measurementOf(move: string, entries: readonly Entry[]): Measurement | undefined {
+function extractMeasurement(move: string, entries: readonly JournalEntry[]): MoveMeasurement | undefined {
   const { done, times } = replayJournal(entries);
-  const facts: Partial<Facts> = Object.fromEntries(done);
+  const facts: Partial<MoveFacts> = Object.fromEntries(done);
   const estimated = latestEstimate(facts)?.size;
   const convexBytes = facts.export ? snapshotBytes(facts.export.tables, facts.export.files) : estimated?.convexBytes;
   if (convexBytes === undefined) return undefined;

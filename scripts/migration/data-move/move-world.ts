@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
 import { apiAddresses } from "../../data/backfill/backfill-access";
-import { dataFolder, openSide, type OpenedSide } from "../../data/convex/sides";
+import { dataFolder, createConvexClients, type ConvexClients } from "../../data/convex/sides";
 import type { Progress } from "../../command/progress";
 import { withoutCredentials } from "../../systems/credentials";
 import { openClaims } from "../../procedure/open-claims";
@@ -15,22 +15,22 @@ import { LEGACY } from "../../systems/machines";
 import { runScript } from "../../systems/ssh";
 import type { Side } from "../../systems/sides";
 import { diffSnapshots } from "../../data/snapshot/diff";
-import { TIMESCALE_KEY, effectiveValues } from "../../systems/legacy/variables";
-import type { Clock, World } from "./world";
+import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../systems/legacy/variables";
+import type { Clock, MoveWorld } from "./world";
 import { Interrupted } from "../../command/errors";
-import { announcer } from "./world/announce";
-import { legacyApi } from "../../systems/app/trading";
-import { appSource } from "./world/app-source";
-import { checkedSnapshots } from "./world/checked-snapshots";
-import { convexSide } from "./world/convex-side";
-import { importsFromHost } from "./world/host-convex";
-import { consulKeys } from "./world/keys";
+import { createAnnouncer } from "./world/announce";
+import { createLegacyApiClient } from "../../systems/app/trading";
+import { resolveAppSource } from "./world/app-source";
+import { createCachingValidator } from "./world/snapshot-validator";
+import { createConvexSide } from "./world/convex-side";
+import { createHostImportsReader } from "./world/host-convex";
+import { createMoveConsulKeys } from "./world/keys";
 import { connectToLegacyHost } from "../../systems/legacy/connect";
-import { timescale } from "./world/timescale";
+import { createTimescaleMover } from "./world/timescale";
 
-const API_TOKEN = "API_TOKEN";
+const API_TOKEN_KEY = "API_TOKEN";
 
-export interface MoveAccess {
+export interface MoveWorldOptions {
   /** Path of an app checkout from which to deploy the Convex functions. */
   readonly checkout: string | undefined;
   /** Whether the operator has confirmed that the app writes both int64 and fractional values to the same field. */
@@ -44,23 +44,23 @@ export interface MoveAccess {
  * Creates the clients through which the move's steps inspect and change the environment.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export async function moveWorld(
+export async function createMoveWorld(
   connection: Connection,
-  { checkout, acceptMixedNumbers, progress, say, signal }: MoveAccess,
-): Promise<World> {
+  { checkout, acceptMixedNumbers, progress, say, signal }: MoveWorldOptions,
+): Promise<MoveWorld> {
   const { env, variables } = connection;
   const machine = connection.machine(LEGACY);
-  const quiet = withoutCredentials(variables);
-  const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: quiet });
+  const childVariables = withoutCredentials(variables);
+  const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: childVariables });
   const { legacy, dataMove } = env;
   const host = connectToLegacyHost(connection);
   /** Reads a variable as the legacy processes see it: from the first env file that sets it. */
   const hostValue = async (key: string): Promise<string | undefined> =>
-    (await effectiveValues(host, dataMove, [key]))[key];
-  const check = checkedSnapshots({ progress, signal, acceptMixedNumbers });
-  const open = (side: Side): Promise<OpenedSide> => openSide(connection, side, { signal, say });
-  const convex = (opened: OpenedSide): World["source"] =>
-    convexSide(opened, {
+    (await readEffectiveEnvValues(host, dataMove, [key]))[key];
+  const check = createCachingValidator({ progress, signal, acceptMixedNumbers });
+  const open = (side: Side): Promise<ConvexClients> => createConvexClients(connection, side, { signal, say });
+  const convex = (opened: ConvexClients): MoveWorld["source"] =>
+    createConvexSide(opened, {
       recordFolder: dataFolder(env, "imports"),
       criticalTables: dataMove.criticalTables,
       check,
@@ -72,14 +72,14 @@ export async function moveWorld(
   const consul = connection.consul();
   return {
     host,
-    api: legacyApi(
+    api: createLegacyApiClient(
       apiAddresses(connection, "legacy")[0],
-      once(() => hostValue(API_TOKEN)),
+      memoizeSuccess(() => hostValue(API_TOKEN_KEY)),
       signal,
     ),
     source: convex(legacySide),
     target: convex(platformSide),
-    importsFromHost: importsFromHost({
+    importsFromHost: createHostImportsReader({
       checkout: legacy.checkout,
       adminKey: () => platformSide.instance.access.adminKey(),
       run,
@@ -97,40 +97,45 @@ export async function moveWorld(
       },
     },
     keys: {
-      ...consulKeys(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
+      ...createMoveConsulKeys(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
       hold: (move) => openClaims(connection, say).take("data-move", move),
       end: (move) => openClaims(connection).end(move),
     },
-    app: await appSource(dataMove.app, { checkout, cache: join(dataFolder(env), "app.git"), variables: quiet, signal }),
+    app: await resolveAppSource(dataMove.app, {
+      checkout,
+      cache: join(dataFolder(env), "app.git"),
+      variables: childVariables,
+      signal,
+    }),
     timescale:
       dataMove.timescale &&
-      timescale({
-        named: dataMove.timescale,
+      createTimescaleMover({
+        settings: dataMove.timescale,
         checkout: legacy.checkout,
-        sourceUrl: once(() => hostValue(TIMESCALE_KEY)),
-        targetUrl: once(async () => {
-          const url = await findStoredSecret(connection, TIMESCALE_KEY);
+        sourceUrl: memoizeSuccess(() => hostValue(TIMESCALE_URL_VARIABLE)),
+        targetUrl: memoizeSuccess(async () => {
+          const url = await findStoredSecret(connection, TIMESCALE_URL_VARIABLE);
           if (!url)
             throw new Error(
-              `${TIMESCALE_KEY}, which the legacy processes would get, is not in ${secretStoreName(env)}; write it, or use a token that may read it`,
+              `${TIMESCALE_URL_VARIABLE}, which the legacy processes would get, is not in ${secretStoreName(env)}; write it, or use a token that may read it`,
             );
           return url;
         }),
         run,
       }),
-    announce: announcer({
+    announce: createAnnouncer({
       alerts: env.alerts,
-      reach: (url) => alertDestination(connection, url),
+      reach: (url) => reachableAlertUrl(connection, url),
       environment: env.name,
       readSecret: async (field) => variables[field]?.trim() || (await findStoredSecret(connection, field)),
       now: () => new Date(),
       signal,
     }),
-    clock: CLOCK,
+    clock: SYSTEM_CLOCK,
   };
 }
 
-const CLOCK: Clock = {
+const SYSTEM_CLOCK: Clock = {
   now: () => new Date(),
   async wait(ms, signal) {
     try {
@@ -142,19 +147,19 @@ const CLOCK: Clock = {
 };
 
 /** Caches the first successful result of `load`, because the move itself changes the values being read. */
-function once<T>(ask: () => Promise<T>): () => Promise<T> {
-  let asked: Promise<T> | undefined;
+function memoizeSuccess<T>(load: () => Promise<T>): () => Promise<T> {
+  let cached: Promise<T> | undefined;
   return () => {
-    asked ??= ask().catch((error: unknown) => {
-      asked = undefined;
+    cached ??= load().catch((error: unknown) => {
+      cached = undefined;
       throw error;
     });
-    return asked;
+    return cached;
   };
 }
 
 /** Translates the alert receiver's URL to one that is reachable from this machine. */
-function alertDestination({ urls }: Connection, destination: string): string {
+function reachableAlertUrl({ urls }: Connection, destination: string): string {
   const { origin, hostname: address, port } = new URL(destination);
   try {
     const [reached] = urls("what receives alerts", [{ name: "exchange", address, port: Number(port), url: origin }]);

@@ -1,37 +1,56 @@
 /** The steps of a data move, in execution order. */
-import type { Facts } from "./facts";
+import type { MoveFacts } from "./facts";
 import type { Step } from "./step";
-import { closeRuns, compare, exportData, importData, moveTimescale, validate } from "./steps/data";
-import { haltTrading, noteTrading, orders, quiet, stop } from "./steps/freeze";
-import { preflight } from "./steps/preflight";
-import { announce, functions, keepTarget, trial, variables } from "./steps/prepare";
-import { evidence, record, resumeTrading, start, switchUrl, writing } from "./steps/thaw";
+import { closeRunsStep, compareStep, exportStep, importStep, copyTimescaleStep, validateStep } from "./steps/data";
+import {
+  haltTradingStep,
+  recordKillSwitchStep,
+  settleOrdersStep,
+  verifyNoWritesStep,
+  stopWritersStep,
+} from "./steps/freeze";
+import { preflightStep } from "./steps/preflight";
+import {
+  announceFreezeStep,
+  deployFunctionsStep,
+  backUpTargetStep,
+  trialExportStep,
+  copyVariablesStep,
+} from "./steps/prepare";
+import {
+  recordEvidenceStep,
+  completeRecordStep,
+  resumeTradingStep,
+  startWritersStep,
+  switchUrlStep,
+  verifyWritesStep,
+} from "./steps/thaw";
 
-export const PLAN: readonly Step<keyof Facts>[] = [
-  preflight,
-  trial,
-  keepTarget,
-  functions,
-  variables,
-  announce,
+export const MOVE_STEPS: readonly Step<keyof MoveFacts>[] = [
+  preflightStep,
+  trialExportStep,
+  backUpTargetStep,
+  deployFunctionsStep,
+  copyVariablesStep,
+  announceFreezeStep,
   // These steps halt trading.
-  noteTrading,
-  haltTrading,
-  orders,
+  recordKillSwitchStep,
+  haltTradingStep,
+  settleOrdersStep,
   // From here on, the legacy worker and API are stopped.
-  stop,
-  quiet,
-  exportData,
-  importData,
-  validate,
-  compare,
-  moveTimescale,
-  closeRuns,
-  evidence,
-  switchUrl,
+  stopWritersStep,
+  verifyNoWritesStep,
+  exportStep,
+  importStep,
+  validateStep,
+  compareStep,
+  copyTimescaleStep,
+  closeRunsStep,
+  recordEvidenceStep,
+  switchUrlStep,
   // From here on, an undo discards new writes.
-  start,
-  writing,
-  resumeTrading,
-  record,
+  startWritersStep,
+  verifyWritesStep,
+  resumeTradingStep,
+  completeRecordStep,
 ];

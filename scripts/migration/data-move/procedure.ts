@@ -9,20 +9,27 @@ import type { LockScope } from "../../procedure/lock-lifetime";
 import { createTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Step as ProcedureStep, Steps } from "../../procedure/step";
-import { downtimeOf } from "./downtime";
-import type { Measurement } from "./estimate";
-import type { Facts } from "./facts";
+import { allowedDowntime } from "./downtime";
+import type { MoveMeasurement } from "./estimate";
+import type { MoveFacts } from "./facts";
 import type { Journal } from "./journal";
-import { PLAN } from "./plan";
-import { HALT_AGAIN, hasOnlyRead, isMoveHalfDone, endedInPreflight, replayJournal, thawBegan } from "./state";
-import { HALTED_BY_HAND, haltAgain } from "./steps/freeze";
-import { requireSourceUnchanged, requireLegacyOwner } from "./steps/source";
-import { refusal, type MoveSettings, type Step, type StepContext } from "./step";
-import type { World } from "./world";
+import { MOVE_STEPS } from "./plan";
+import {
+  HALT_AGAIN_STEP,
+  hasOnlyRunReadOnlySteps,
+  isMoveHalfDone,
+  hasOnlyRunPreflight,
+  replayJournal,
+  hasThawStarted,
+} from "./state";
+import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/freeze";
+import { requireSourceUnchanged, requireLegacyOwner } from "./steps/safety-checks";
+import { refusalError, type MoveSettings, type Step, type StepContext } from "./step";
+import type { MoveWorld } from "./world";
 import type { KillSwitch } from "../../systems/app/trading";
 
 export interface MoveRunOptions {
-  readonly world: World;
+  readonly world: MoveWorld;
   readonly settings: MoveSettings;
   readonly journal: Journal;
   /** The local folder for this move's journal and snapshots. */
@@ -34,7 +41,7 @@ export interface MoveRunOptions {
    * Measurements from earlier moves, newest first.
    * @default none
    */
-  readonly measurements?: readonly Measurement[];
+  readonly measurements?: readonly MoveMeasurement[];
   /**
    * The steps to run. Tests replace them.
    * @default MOVE_STEPS
@@ -47,12 +54,12 @@ export interface MoveRunOptions {
  * @throws Error from the failed step, which is also recorded in the journal
  */
 export async function performMove(options: MoveRunOptions): Promise<void> {
-  const { journal, plan = PLAN } = options;
+  const { journal, plan = MOVE_STEPS } = options;
   const context = createContext(options);
   const defineStep = (step: Step, index: number): ProcedureStep => ({
     id: step.id,
     title: `${index + 1}/${plan.length} ${step.title}`,
-    downtime: downtimeOf(step, context, step.id),
+    downtime: allowedDowntime(step, context, step.id),
     async run(scope) {
       if (step.id === "preflight") {
         // The preflight runs twice. The first run needs no claim, so it reports Consul problems together with all
@@ -72,16 +79,16 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     },
     journal: {
       isDone(step) {
-        const situation = replayJournal(journal.entries());
+        const journalState = replayJournal(journal.entries());
         // A move that has changed nothing has released its claim, so its preflight results may be stale.
-        return situation.done.has(step) && !(step === "preflight" && hasOnlyRead(situation));
+        return journalState.done.has(step) && !(step === "preflight" && hasOnlyRunReadOnlySteps(journalState));
       },
       recordStart: (step) => journal.append({ event: "begin", step }),
       recordResult: (step, facts) => journal.append({ event: "done", step, facts }),
       recordFailure(step, { message }) {
         journal.append({ event: "failed", step, message });
         // Nothing was changed, so there is nothing to resume: the next command begins a new move.
-        if (endedInPreflight(replayJournal(journal.entries()))) journal.append({ event: "undone" });
+        if (hasOnlyRunPreflight(replayJournal(journal.entries()))) journal.append({ event: "undone" });
       },
     },
   });
@@ -103,14 +110,14 @@ interface UndoResult {
  * uses the data that would be replaced
  */
 export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {
-  const { journal, plan = PLAN, settings, world } = options;
+  const { journal, plan = MOVE_STEPS, settings, world } = options;
   const context = createContext(options);
-  const situation = replayJournal(journal.entries());
+  const journalState = replayJournal(journal.entries());
   await runUnderClaim<UndoResult>(options, context.move, {
     preconditions,
     steps: [planUndo],
     journal: {
-      isDone: (step) => situation.undone.has(step),
+      isDone: (step) => journalState.undone.has(step),
       recordStart: (step) => journal.append({ event: "undo-begin", step }),
       recordResult: (step, result) => journal.append({ event: "undo-done", step, ...result }),
       recordFailure(step, error) {
@@ -122,34 +129,34 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   journal.append({ event: "undone" });
 
   async function preconditions(): Promise<void> {
-    if (thawBegan(situation) && !giveUpNewWrites && situation.state !== "undoing")
-      throw refusal([
+    if (hasThawStarted(journalState) && !giveUpNewWrites && journalState.state !== "undoing")
+      throw refusalError([
         `the thaw has begun, so the legacy processes may have written to the platform's Convex, ` +
           `and an undo would lose those rows. Fix: resume the move (${settings.commands.resume}); ` +
           `or undo it and discard them: ${settings.commands.undo} --give-up-new-writes`,
       ]);
-    if (!thawBegan(situation) && haltedByHand)
-      throw refusal([
-        `${HALTED_BY_HAND} is for an undo after the thaw; until then the move keeps trading halted. Fix: ${settings.commands.undo}`,
+    if (!hasThawStarted(journalState) && haltedByHand)
+      throw refusalError([
+        `${HALTED_BY_HAND_FLAG} is for an undo after the thaw; until then the move keeps trading halted. Fix: ${settings.commands.undo}`,
       ]);
     await requireLegacyOwner(world, settings);
   }
 
   async function planUndo(): Promise<Steps<UndoResult>> {
-    const halts = thawBegan(situation) && !situation.undone.has(HALT_AGAIN);
+    const halts = hasThawStarted(journalState) && !journalState.undone.has(HALT_AGAIN_STEP);
     // Legacy's own Convex has had no writers since the freeze, so it can be verified before any process is stopped.
     if (halts) await requireSourceUnchanged(context);
-    if (situation.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
+    if (journalState.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
-      id: HALT_AGAIN,
+      id: HALT_AGAIN_STEP,
       title: "undo: Halt trading, and reconcile open orders",
-      run: async () => ({ killSwitch: await haltAgain(context, haltedByHand) }),
+      run: async () => ({ killSwitch: await haltTradingForUndo(context, haltedByHand) }),
     };
-    const begun = plan.filter((step) => step.undo && situation.begun.has(step.id)).reverse();
+    const begun = plan.filter((step) => step.undo && journalState.begun.has(step.id)).reverse();
     return [
       ...(halts ? [halt] : []),
-      ...begun.filter(({ undoneLate }) => !undoneLate).map(defineStep),
-      ...begun.filter(({ undoneLate }) => undoneLate).map(defineStep),
+      ...begun.filter(({ undoAfterRestart: undoneLate }) => !undoneLate).map(defineStep),
+      ...begun.filter(({ undoAfterRestart: undoneLate }) => undoneLate).map(defineStep),
     ];
   }
 
@@ -157,10 +164,10 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
     return {
       id: step.id,
       title: `undo: ${step.title}`,
-      downtime: step.undoneLate ? undefined : downtimeOf(step, context, `undo ${step.id}`),
+      downtime: step.undoAfterRestart ? undefined : allowedDowntime(step, context, `undo ${step.id}`),
       async run() {
         // Legacy has restarted since the preconditions were checked, and the worker may have been handed over.
-        if (step.undoneLate) await requireLegacyOwner(world, settings);
+        if (step.undoAfterRestart) await requireLegacyOwner(world, settings);
         return (await step.undo?.(context)) === "left" ? { left: true } : {};
       },
     };
@@ -195,7 +202,7 @@ async function runUnderClaim<Result>(
  */
 async function requireClaim(scope: LockScope): Promise<void> {
   if ((await scope.takeClaim())?.lost.aborted)
-    throw refusal([
+    throw refusalError([
       "this move's claim was removed from Consul, so another command may change who writes. Find out who removed it, and resume the move",
     ]);
 }
@@ -205,8 +212,8 @@ function createContext(options: MoveRunOptions): StepContext {
   const [start] = journal.entries();
   if (start?.event !== "start")
     throw new Error("the journal's first entry is not the start of a move, so the move cannot be identified");
-  const maybe = <K extends keyof Facts>(step: K): Facts[K] | undefined =>
-    replayJournal(journal.entries()).done.get(step) as Facts[K] | undefined;
+  const maybe = <K extends keyof MoveFacts>(step: K): MoveFacts[K] | undefined =>
+    replayJournal(journal.entries()).done.get(step) as MoveFacts[K] | undefined;
   return {
     world,
     settings,
@@ -214,14 +221,14 @@ function createContext(options: MoveRunOptions): StepContext {
     move: start.move,
     options: start.options,
     measurements,
-    maybe,
+    optionalFact: maybe,
     fact: (step) => {
       if (!replayJournal(journal.entries()).done.has(step))
         throw new Error(`the step "${step}" is not done, and a later one depends on it`);
       return maybe(step)!;
     },
-    stopSince: () => replayJournal(journal.entries()).stopSince,
-    left: () => replayJournal(journal.entries()).left,
+    emergencyStop: () => replayJournal(journal.entries()).emergencyStop,
+    isTargetLeftInPlace: () => replayJournal(journal.entries()).targetLeftInPlace,
     attempts: (step) => journal.entries().filter((entry) => entry.event === "begin" && entry.step === step).length,
     times: () => replayJournal(journal.entries()).times,
     file: (name) => join(folder, name),

@@ -1,16 +1,16 @@
 /** Generates the data move's runbook from the steps that the command runs. */
 import { FOOTER } from "../../build/runbooks/pages";
-import { PLAN } from "./plan";
+import { MOVE_STEPS } from "./plan";
 import type { MoveSettings, Phase } from "./step";
 
-const PHASES: Readonly<Record<Phase, string>> = {
+const PHASE_DESCRIPTIONS: Readonly<Record<Phase, string>> = {
   prepare: "Legacy keeps trading. An undo removes the copied variables.",
   freeze: "Trading is halted, and nothing is written once the worker and API have stopped. An undo loses nothing.",
   thaw: "Legacy writes to the platform's Convex. An undo needs `--give-up-new-writes`, and keeps those writes only in a file.",
 };
 
-export function dataMovePage({ commands }: MoveSettings): string {
-  const phases = [...new Set(PLAN.map(({ phase }) => phase))];
+export function renderDataMoveRunbook({ commands }: MoveSettings): string {
+  const phases = [...new Set(MOVE_STEPS.map(({ phase }) => phase))];
   return [
     "# Data move from legacy's Convex to the platform's",
     "",
@@ -39,9 +39,11 @@ export function dataMovePage({ commands }: MoveSettings): string {
       "",
       `### ${phase[0].toUpperCase()}${phase.slice(1)}`,
       "",
-      PHASES[phase],
+      PHASE_DESCRIPTIONS[phase],
       "",
-      ...PLAN.flatMap((step, index) => (step.phase === phase ? [`${index + 1}. ${step.title} (\`${step.id}\`)`] : [])),
+      ...MOVE_STEPS.flatMap((step, index) =>
+        step.phase === phase ? [`${index + 1}. ${step.title} (\`${step.id}\`)`] : [],
+      ),
     ]),
     "",
     "## Verification",

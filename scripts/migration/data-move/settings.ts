@@ -2,14 +2,14 @@
 import { inPostgres } from "../../../contracts/app-store";
 import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
-import { leaseCommands } from "../../worker/lease-access";
+import { gvfxInvocation } from "../../command/invocation";
+import { leaseCommandHints } from "../../worker/lease-access";
 import { TIMESCALE_SWITCHES } from "../../systems/legacy/variables";
 import type { MoveSettings } from "./step";
 
 export function moveSettings(env: Environment): MoveSettings {
   const { dataMove, legacy, markets, tuning } = env;
-  const gvfx = gvfxFor(env.name);
+  const gvfx = gvfxInvocation(env.name);
   return {
     ...dataMove,
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
@@ -22,7 +22,7 @@ export function moveSettings(env: Environment): MoveSettings {
       move: `${gvfx} data move`,
       resume: `${gvfx} data move --resume`,
       undo: `${gvfx} data move undo`,
-      giveBack: leaseCommands(env).give("legacy"),
+      giveBack: leaseCommandHints(env).give("legacy"),
       trafficBack: `consul kv put ${kvPaths(env.nomad.namespace).traffic} legacy`,
       import: (side, file) => `${gvfx} data import ${file} --to ${side} --replace-everything`,
       adminKey: `${gvfx.replace("npm run", "npm run --silent")} data admin-key`,

@@ -1,11 +1,11 @@
 /** Derives a data move's state by replaying its journal. Performs no I/O. */
-import type { Entry } from "./journal";
-import { PLAN } from "./plan";
+import type { JournalEntry } from "./journal";
+import { MOVE_STEPS } from "./plan";
 import type { StepTime } from "./step";
 import type { KillSwitch } from "../../systems/app/trading";
 
 /** Journal id of the step that halts trading again, at the start of an undo after the thaw. */
-export const HALT_AGAIN = "halt-again";
+export const HALT_AGAIN_STEP = "halt-again";
 
 export type MoveState = "open" | "undoing" | "undone" | "finished";
 
@@ -16,21 +16,21 @@ export interface JournalState {
   /** Steps that have been undone. */
   readonly undone: ReadonlySet<string>;
   /** Whether the undo leaves the platform's databases unchanged, because its Convex was unreachable. */
-  readonly left: boolean;
+  readonly targetLeftInPlace: boolean;
   /** An operator's emergency stop (kill switch) that the undo found in the platform's Convex. */
-  readonly stopSince: KillSwitch | undefined;
+  readonly emergencyStop: KillSwitch | undefined;
   readonly times: readonly StepTime[];
   /** The last failure, unless the move has made progress since. */
   readonly failure: { readonly step: string; readonly message: string } | undefined;
 }
 
-export function replayJournal(entries: readonly Entry[]): JournalState {
+export function replayJournal(entries: readonly JournalEntry[]): JournalState {
   const done = new Map<string, unknown>();
   const begun = new Map<string, string>();
   const doneAt = new Map<string, string>();
   const undone = new Set<string>();
-  let left = false;
-  let stopSince: KillSwitch | undefined;
+  let targetLeftInPlace = false;
+  let emergencyStop: KillSwitch | undefined;
   let state: MoveState = "open";
   let failure: JournalState["failure"];
   for (const entry of entries) {
@@ -53,8 +53,8 @@ export function replayJournal(entries: readonly Entry[]): JournalState {
         break;
       case "undo-done":
         undone.add(entry.step);
-        left ||= entry.left === true;
-        stopSince ??= entry.killSwitch;
+        targetLeftInPlace ||= entry.left === true;
+        emergencyStop ??= entry.killSwitch;
         failure = undefined;
         break;
       case "undone":
@@ -71,8 +71,8 @@ export function replayJournal(entries: readonly Entry[]): JournalState {
     done,
     begun: new Set(begun.keys()),
     undone,
-    left,
-    stopSince,
+    targetLeftInPlace,
+    emergencyStop,
     failure,
     times: [...begun].map(([step, began]) => ({ step, began, done: doneAt.get(step) })),
   };
@@ -82,21 +82,21 @@ export function replayJournal(entries: readonly Entry[]): JournalState {
  * Returns whether a step of the thaw has started, after which the legacy processes may have written to the platform's
  * Convex.
  */
-export function thawBegan({ begun }: Pick<JournalState, "begun">): boolean {
-  return PLAN.some(({ id, phase }) => phase === "thaw" && begun.has(id));
+export function hasThawStarted({ begun }: Pick<JournalState, "begun">): boolean {
+  return MOVE_STEPS.some(({ id, phase }) => phase === "thaw" && begun.has(id));
 }
 
 /** Returns whether no step other than the preflight has started. */
-export const endedInPreflight = ({ begun }: Pick<JournalState, "begun">): boolean =>
+export const hasOnlyRunPreflight = ({ begun }: Pick<JournalState, "begun">): boolean =>
   [...begun].every((step) => step === "preflight");
 
-export const hasOnlyRead = ({ begun }: JournalState): boolean =>
-  PLAN.every(({ id, readOnly }) => readOnly || !begun.has(id));
+export const hasOnlyRunReadOnlySteps = ({ begun }: JournalState): boolean =>
+  MOVE_STEPS.every(({ id, readOnly }) => readOnly || !begun.has(id));
 
 /** Returns whether the move, or the undo of a finished move, is unfinished and may have changed something. */
-export function isMoveHalfDone(entries: readonly Entry[]): boolean {
-  const situation = replayJournal(entries);
-  if (situation.state === "undone" || hasOnlyRead(situation)) return false;
+export function isMoveHalfDone(entries: readonly JournalEntry[]): boolean {
+  const journalState = replayJournal(entries);
+  if (journalState.state === "undone" || hasOnlyRunReadOnlySteps(journalState)) return false;
   if (!entries.some(({ event }) => event === "finished")) return true;
   const attempts = entries.filter(({ event }) => event === "undo-begin");
   return attempts.length > entries.filter((entry) => entry.event === "undo-failed" && entry.unchanged).length;

@@ -3,10 +3,10 @@ import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import type { Progress } from "../../command/progress";
 import type { PlatformSettings } from "../../systems/legacy/settings/compare";
-import type { Measurement } from "./estimate";
-import type { Facts } from "./facts";
+import type { MoveMeasurement } from "./estimate";
+import type { MoveFacts } from "./facts";
 import type { MoveOptions } from "./journal";
-import type { World } from "./world";
+import type { MoveWorld } from "./world";
 import type { KillSwitch } from "../../systems/app/trading";
 
 /** An environment's settings for a data move. */
@@ -40,7 +40,7 @@ export interface MoveSettings extends Pick<
 }
 
 export interface StepContext {
-  readonly world: World;
+  readonly world: MoveWorld;
   readonly settings: MoveSettings;
   readonly environment: string;
   /** The move's id. It is also part of the names of the backup files that the move writes on the legacy host. */
@@ -50,20 +50,20 @@ export interface StepContext {
    * Measurements from earlier moves, newest first.
    * @default none
    */
-  readonly measurements?: readonly Measurement[];
+  readonly measurements?: readonly MoveMeasurement[];
   /**
    * Returns the results of a completed step.
    * @throws Error if the step has not completed
    */
-  fact<K extends keyof Facts>(step: K): Facts[K];
+  fact<K extends keyof MoveFacts>(step: K): MoveFacts[K];
   /** Returns the results of a step, or undefined if it has not completed. */
-  maybe<K extends keyof Facts>(step: K): Facts[K] | undefined;
+  optionalFact<K extends keyof MoveFacts>(step: K): MoveFacts[K] | undefined;
   /** Returns whether the undo leaves the platform's databases unchanged, because its Convex was unreachable. */
-  left(): boolean;
+  isTargetLeftInPlace(): boolean;
   /** Returns the emergency stop (kill switch) that an operator enabled after the thaw, if the undo found one. */
-  stopSince(): KillSwitch | undefined;
+  emergencyStop(): KillSwitch | undefined;
   /** Returns how many times a step has been started, including the current attempt. */
-  attempts(step: keyof Facts): number;
+  attempts(step: keyof MoveFacts): number;
   /** Returns when each step started and completed, for the evidence record. */
   times(): readonly StepTime[];
   /** Returns the path of a file in the move's local folder. */
@@ -88,7 +88,7 @@ export interface StepTime {
  */
 export type Phase = "prepare" | "freeze" | "thaw";
 
-export interface Step<K extends keyof Facts = keyof Facts> {
+export interface Step<K extends keyof MoveFacts = keyof MoveFacts> {
   readonly id: K;
   readonly title: string;
   readonly phase: Phase;
@@ -97,7 +97,7 @@ export interface Step<K extends keyof Facts = keyof Facts> {
    * @default false
    */
   readonly readOnly?: boolean;
-  run(context: StepContext): Promise<Facts[K]>;
+  run(context: StepContext): Promise<MoveFacts[K]>;
   /**
    * Reverts the step, even if it only partly ran. Omitted if the step changes nothing that needs reverting.
    * @returns "left" if the platform's databases are unreachable, and therefore keep their contents
@@ -107,7 +107,7 @@ export interface Step<K extends keyof Facts = keyof Facts> {
    * Whether to undo this step after the legacy processes have restarted, because its undo is slow and they do not
    * depend on it.
    */
-  readonly undoneLate?: boolean;
+  readonly undoAfterRestart?: boolean;
 }
 
 /**
@@ -115,7 +115,7 @@ export interface Step<K extends keyof Facts = keyof Facts> {
  * @param problems each states what is wrong, why it matters and how to fix it
  * @param next what to do once all problems are fixed
  */
-export function refusal(problems: readonly string[], next?: string): UserError {
+export function refusalError(problems: readonly string[], next?: string): UserError {
   const list = problems.map((problem) => `  - ${problem}`);
   const lines = problems.length > 1 ? [`${problems.length} problems:`, ...list] : problems;
   return new UserError([...lines, ...(next === undefined ? [] : [`  ${next}`])].join("\n"), { problems });

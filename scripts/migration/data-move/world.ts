@@ -56,7 +56,7 @@ export interface ConvexSide {
 }
 
 /** Operations on local Convex snapshot files. */
-export interface Snapshots {
+export interface SnapshotOperations {
   /**
    * Validates a snapshot file.
    * @param filesRequired whether a snapshot without stored files is reported as a problem. Defaults to true
@@ -69,28 +69,28 @@ export interface Snapshots {
 }
 
 /** Which side runs the worker, and which receives the traffic. */
-export interface Owners {
+export interface SideAssignments {
   readonly worker: string | undefined;
   readonly traffic: string | undefined;
 }
 
-export interface Evidence {
+export interface MoveEvidence {
   readonly verdict: string | undefined;
   /** Details of the move that recorded the verdict, as JSON. */
   readonly record: string | undefined;
 }
 
 /** Access to the Consul keys that a data move reads and writes. */
-export interface Keys {
-  owners(): Promise<Owners>;
+export interface MoveConsulKeys {
+  owners(): Promise<SideAssignments>;
   /** Returns the operator's trading halt, if one is active. */
   halt(): Promise<Halt | undefined>;
   /** Returns the verdict and record of the "data-move" gate. */
-  evidence(): Promise<Evidence>;
+  evidence(): Promise<MoveEvidence>;
   /** Returns the evidence keys that the Consul token may not write. Changes nothing. */
   unwritable(): Promise<readonly string[]>;
   /** Writes the "data-move" gate's verdict and record. An undefined value deletes its key. */
-  setEvidence(evidence: Evidence): Promise<void>;
+  setEvidence(evidence: MoveEvidence): Promise<void>;
   /**
    * Takes the claim that blocks other commands from changing which side writes. The same move may take it again.
    * @throws UserError naming the conflicting procedure
@@ -114,7 +114,7 @@ export interface AppSource {
 }
 
 /** Copies the app's TIMESCALE_URL database from legacy (the source) to the platform's Postgres (the target). */
-export interface Timescale {
+export interface TimescaleMover {
   /** Returns the new TIMESCALE_URL for the legacy host. It contains a password. */
   targetUrl(): Promise<string>;
   /**
@@ -148,16 +148,16 @@ export interface Timescale {
   clear(): Promise<void>;
 }
 
-export interface World {
+export interface MoveWorld {
   readonly host: LegacyHost;
   readonly api: LegacyApi;
   readonly source: ConvexSide;
   readonly target: ConvexSide;
-  readonly snapshots: Snapshots;
-  readonly keys: Keys;
+  readonly snapshots: SnapshotOperations;
+  readonly keys: MoveConsulKeys;
   readonly app: AppSource;
   /** Undefined unless the environment sets `dataMove.timescale`. */
-  readonly timescale: Timescale | undefined;
+  readonly timescale: TimescaleMover | undefined;
   /**
    * Returns the completed import ids of the Convex at `url`, queried from the legacy host so that its name resolution
    * applies.

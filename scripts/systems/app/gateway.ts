@@ -9,13 +9,13 @@ import { request } from "../http";
 const TIMEOUT = Duration.seconds(2);
 
 const stateSchema = z.object({ trading: z.enum(["halted", "open"]), inFlight: z.number() });
-export type GatewayTrading = z.output<typeof stateSchema>;
+export type GatewayTradingState = z.output<typeof stateSchema>;
 
 /**
  * Returns whether a gateway has halted trading, and its number of requests in flight.
  * @throws Unreachable, or Error if the gateway predates trading halts
  */
-export async function readGatewayTrading(address: string): Promise<GatewayTrading> {
+export async function readGatewayTradingState(address: string): Promise<GatewayTradingState> {
   const { text } = await request(`${address}${TRADING_STATE_PATH}`, {
     connectTimeout: TIMEOUT,
     responseTimeout: TIMEOUT,

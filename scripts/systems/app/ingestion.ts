@@ -18,9 +18,9 @@ import { requestApp } from "./request";
 /** Longer than the gateway's timeout (LONGEST_CALL), so that the gateway's error response is received. */
 const RESPONSE_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(30));
 /** Connection failures that occur before the request is sent. */
-const NOTHING_SENT = ["refused", "unrouted", "name", "untrusted", "not-tls", "client-certificate"];
+const FAILURES_BEFORE_SEND = ["refused", "unrouted", "name", "untrusted", "not-tls", "client-certificate"];
 
-export interface IngestCall {
+export interface IngestRequest {
   readonly pair: string;
   readonly intervals: readonly string[];
   /** Maximum number of batches, going back in time. A batch is 500 candles per interval, or 1,000 funding rates. */
@@ -40,11 +40,11 @@ export type IngestResult =
   /** The outcome is unknown: ingestion may be running, finished or never started. */
   | { readonly outcome: "lost"; readonly reason: string };
 
-export interface AppApi {
+export interface IngestionClient {
   /** The API's address, for messages. */
   readonly address: string;
   /** Ingests market data for one pair. @throws Error when the request could not be sent, so nothing was ingested */
-  ingest(call: IngestCall, signal?: AbortSignal): Promise<IngestResult>;
+  ingest(call: IngestRequest, signal?: AbortSignal): Promise<IngestResult>;
 }
 
 const summarySchema = z.array(z.looseObject({ pair: z.string() }));
@@ -55,7 +55,7 @@ const summarySchema = z.array(z.looseObject({ pair: z.string() }));
  * @param side the side that a gateway at `address` should route to.
  * @default the side that has the traffic
  */
-export function appApi(address: string, token: string | undefined, side?: Side): AppApi {
+export function createIngestionClient(address: string, token: string | undefined, side?: Side): IngestionClient {
   return {
     address,
     async ingest({ pair, intervals, maxBatches }, signal) {
@@ -74,7 +74,7 @@ export function appApi(address: string, token: string | undefined, side?: Side):
         );
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
-        if (NOTHING_SENT.includes(error.reason))
+        if (FAILURES_BEFORE_SEND.includes(error.reason))
           throw new ProblemError(
             "api-unreached",
             { address },

@@ -4,12 +4,12 @@ import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { AGENT_CONFIG_PATH } from "../../../contracts/trading";
 import { Duration } from "../../../contracts/units";
 import {
-  BREAKER_REASON,
-  FALLBACK_CONFIG,
+  CIRCUIT_BREAKER_REASON,
+  FALLBACK_CONFIG_ID,
   formatSwitchReason,
   KILL_SWITCH_PATH,
   parseSwitchReason,
-  staysOn,
+  isKillSwitchLatched,
   SWITCH_REASON_PREFIX,
   type Halt,
   type KillSwitch,
@@ -41,12 +41,12 @@ export type KillSwitchAction =
 /**
  * Applies an action to the kill switch.
  * @returns the stored state after the action
- * @throws NoConfiguration, or Error if that state is unknown
+ * @throws AgentConfigMissing, or Error if that state is unknown
  */
 export type KillSwitchClient = (action: KillSwitchAction, signal: AbortSignal) => Promise<KillSwitchReading>;
 
 /** The app has never stored a configuration in this database. Its default is a disabled agent in paper mode. */
-export class NoConfiguration extends Error {}
+export class AgentConfigMissing extends Error {}
 
 /**
  * Maximum age of a pending order: Bun's request to the exchange times out after five minutes. An older "placed" trade
@@ -68,7 +68,7 @@ const readingSchema = z.object({
  * @param side the side that must respond, if `address` is a gateway.
  * @default any
  */
-export function apiKillSwitch(
+export function createApiKillSwitchClient(
   address: string,
   token: () => Promise<string | undefined>,
   side?: Side,
@@ -85,11 +85,11 @@ export function apiKillSwitch(
     // when the database fails.
     const read = async (): Promise<KillSwitch> => {
       const config = agentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
-      if (config.id === FALLBACK_CONFIG) throw new Error(`the API at ${address} cannot read its database`);
+      if (config.id === FALLBACK_CONFIG_ID) throw new Error(`the API at ${address} cannot read its database`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     };
     const before = await read();
-    if (action.kind === "enable" && (action.overwrite || !staysOn(before)))
+    if (action.kind === "enable" && (action.overwrite || !isKillSwitchLatched(before)))
       await send(KILL_SWITCH_PATH, { enabled: true, reason: formatSwitchReason(action.halt) });
     if (action.kind === "clear" && parseSwitchReason(before.reason)) await send(KILL_SWITCH_PATH, { enabled: false });
     const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
@@ -104,11 +104,11 @@ export function apiKillSwitch(
  * Creates a kill switch client that uses the app's database. It never inserts a configuration, because the data move
  * requires the platform's database to be empty.
  */
-export function sqlKillSwitch(open: (signal: AbortSignal) => SqlDatabase): KillSwitchClient {
+export function createSqlKillSwitchClient(open: (signal: AbortSignal) => SqlDatabase): KillSwitchClient {
   return async (action, signal) => {
     const database = open(signal);
     const [row] = await database.query(killSwitchSql(action));
-    if (row === undefined) throw new NoConfiguration(`${database.address} has no configuration of the app`);
+    if (row === undefined) throw new AgentConfigMissing(`${database.address} has no configuration of the app`);
     return readingSchema.parse(JSON.parse(row));
   };
 }
@@ -125,8 +125,8 @@ WHERE id = (SELECT id ${newest}) AND (${condition});`;
   const change =
     action.kind === "enable"
       ? update(
-          `true, ${textValue(formatSwitchReason(action.halt))}`,
-          `${action.overwrite} OR NOT kill_switch OR kill_switch_reason = '${BREAKER_REASON}'`,
+          `true, ${sqlTextExpression(formatSwitchReason(action.halt))}`,
+          `${action.overwrite} OR NOT kill_switch OR kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
         )
       : action.kind === "clear"
         ? update("false, NULL", `starts_with(kill_switch_reason, '${SWITCH_REASON_PREFIX}')`)
@@ -146,5 +146,5 @@ SELECT json_build_object('enabled', kill_switch, 'reason', kill_switch_reason, '
  * Returns a SQL expression for a string, hex-encoded so that it passes safely through a here-document and psql's
  * parser.
  */
-const textValue = (text: string): string =>
+const sqlTextExpression = (text: string): string =>
   `convert_from(decode('${Buffer.from(text).toString("hex")}', 'hex'), 'UTF8')`;

@@ -3,19 +3,19 @@ import { Size } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 
 /** The limits in the app's own Nomad jobs (deploy/nomad in its repository), in the order in which they get spare memory. */
-const APP_NEEDS = [
+const APP_MEMORY_REQUIREMENTS = [
   { key: "api", neededMib: 4_096 },
   { key: "worker", neededMib: 1_536 },
   { key: "frontend", neededMib: 1_024 },
   { key: "rlService", neededMib: 32_768 },
 ] as const;
-const DATA_PLANE: readonly string[] = ["postgres", "objectstore", "convex"];
+const DATA_PLANE_RESOURCE_KEYS: readonly string[] = ["postgres", "objectstore", "convex"];
 /** Allowance for the jobs that have no `resources` field: backups, the guardian and metrics. */
-const OTHER_JOBS = Size.gibibytes(2);
-const GIB = 1_024;
+const OTHER_JOBS_MEMORY = Size.gibibytes(2);
+const MIB_PER_GIB = 1_024;
 
 export interface MemoryLimit {
-  readonly key: (typeof APP_NEEDS)[number]["key"];
+  readonly key: (typeof APP_MEMORY_REQUIREMENTS)[number]["key"];
   readonly neededMib: number;
   readonly currentMib: number;
   /** The limit that fits: as close to `neededMib` as the nodes allow, and never below `currentMib`. */
@@ -34,21 +34,21 @@ export interface MemoryPlan {
  * @param totalsMib total memory of each of `env.nodes`, in the same order
  */
 export function planMemory({ nodes, resources, dataPlane }: Environment, totalsMib: readonly number[]): MemoryPlan {
-  const current = APP_NEEDS.map((need) => {
+  const current = APP_MEMORY_REQUIREMENTS.map((need) => {
     const { memory, memoryMax = memory } = resources[need.key];
     return { ...need, currentMib: memoryMax.mib };
   });
   const usage = nodes.map(({ name, reserved }, i) => {
     const others = Object.entries(resources)
-      .filter(([key]) => !APP_NEEDS.some((need) => need.key === key))
-      .filter(([key]) => name === dataPlane.node || !DATA_PLANE.includes(key))
+      .filter(([key]) => !APP_MEMORY_REQUIREMENTS.some((need) => need.key === key))
+      .filter(([key]) => name === dataPlane.node || !DATA_PLANE_RESOURCE_KEYS.includes(key))
       .map(([, { memory }]) => memory.mib);
-    return { name, totalMib: totalsMib[i], baseMib: reserved.memory.mib + OTHER_JOBS.mib + sum(others) };
+    return { name, totalMib: totalsMib[i], baseMib: reserved.memory.mib + OTHER_JOBS_MEMORY.mib + sum(others) };
   });
   let spareMib =
     Math.min(...usage.map(({ totalMib, baseMib }) => totalMib - baseMib)) - sum(current.map((it) => it.currentMib));
   const limits = current.map((limit) => {
-    const possibleMib = Math.floor((limit.currentMib + spareMib) / GIB) * GIB;
+    const possibleMib = Math.floor((limit.currentMib + spareMib) / MIB_PER_GIB) * MIB_PER_GIB;
     const fittedMib = Math.max(limit.currentMib, Math.min(limit.neededMib, possibleMib));
     spareMib -= fittedMib - limit.currentMib;
     return { ...limit, fittedMib };
@@ -62,7 +62,7 @@ export function planMemory({ nodes, resources, dataPlane }: Environment, totalsM
 
 /** Formats a size in the environment file's syntax, such as "4GiB" or "512MiB". */
 export function formatMib(mib: number): string {
-  return mib % GIB === 0 ? `${mib / GIB}GiB` : `${mib}MiB`;
+  return mib % MIB_PER_GIB === 0 ? `${mib / MIB_PER_GIB}GiB` : `${mib}MiB`;
 }
 
 function sum(values: readonly number[]): number {

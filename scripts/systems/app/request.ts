@@ -4,7 +4,7 @@ import { request, type HttpResponse, type RequestOptions } from "../http";
 import type { Side } from "../sides";
 
 /** The frontend proxies paths below this prefix to the API, and adds the token. */
-export const FRONTEND_PROXY = "/api/backend";
+export const FRONTEND_PROXY_PREFIX = "/api/backend";
 
 interface AppRequest extends Omit<RequestOptions, "body"> {
   /** The app's API_TOKEN, sent as a Bearer token. @default none */

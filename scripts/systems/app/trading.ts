@@ -3,7 +3,7 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import { FALLBACK_CONFIG } from "../../../runtime/guardian/halt-record";
+import { FALLBACK_CONFIG_ID } from "../../../runtime/guardian/halt-record";
 import { request, UnexpectedResponse, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
 
@@ -12,7 +12,7 @@ import { requestApp } from "./request";
 /** Well above the 4 s (OPS_READ_TIMEOUT_MS) that the app may take to read its store. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** The states of a trade whose order may still change at the exchange. */
-const OPEN = ["placed", "partial"] as const;
+const OPEN_TRADE_STATUSES = ["placed", "partial"] as const;
 
 const agentsSchema = z.array(z.object({ id: z.string() }));
 export const agentConfigSchema = z.object({
@@ -33,7 +33,11 @@ const tradesSchema = z.object({
  * @param address base URL without a trailing slash
  * @param token returns API_TOKEN, or undefined if the app has none; called only when needed
  */
-export function legacyApi(address: string, token: () => Promise<string | undefined>, signal?: AbortSignal): LegacyApi {
+export function createLegacyApiClient(
+  address: string,
+  token: () => Promise<string | undefined>,
+  signal?: AbortSignal,
+): LegacyApi {
   const send = async (
     method: "GET" | "POST",
     path: string,
@@ -72,8 +76,8 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
         agentConfigSchema,
         "the legacy API's /agent/config",
       );
-      if (config.id === FALLBACK_CONFIG)
-        throw new TradingImpossible(`GET /agent/config answers its fallback, "${FALLBACK_CONFIG}"`);
+      if (config.id === FALLBACK_CONFIG_ID)
+        throw new TradingImpossible(`GET /agent/config answers its fallback, "${FALLBACK_CONFIG_ID}"`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     },
     async setKillSwitch(agent, { enabled, reason }) {
@@ -102,7 +106,7 @@ export function legacyApi(address: string, token: () => Promise<string | undefin
     openTrades: async () =>
       (
         await Promise.all(
-          OPEN.map(
+          OPEN_TRADE_STATUSES.map(
             async (status) =>
               parseResponse(
                 await send("GET", `/trades?status=${status}&page_size=100`),

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import {
-  json,
+  parseJsonBody,
   request,
   requireJson,
   requireOk,
@@ -72,7 +72,7 @@ export class ConsulClient {
   /** Returns the leader's address (empty if there is no leader) and the server's clock offset. Needs no token. */
   async leader(): Promise<{ readonly leader: string; readonly clock: ClockOffset | undefined }> {
     const response = requireOk(await this.get("/v1/status/leader"), "Consul's leader");
-    return { leader: z.string().parse(json(response, "Consul's leader")), clock: response.clockOffset };
+    return { leader: z.string().parse(parseJsonBody(response, "Consul's leader")), clock: response.clockOffset };
   }
 
   /** Lists the known datacenters. Needs no token. */
@@ -118,7 +118,7 @@ export class ConsulClient {
     return z
       .array(z.object({ Allow: z.boolean() }))
       .length(1)
-      .parse(json(response, "Consul's authorizer"))[0].Allow;
+      .parse(parseJsonBody(response, "Consul's authorizer"))[0].Allow;
   }
 
   /** Every server and its health; undefined when the token lacks `operator:read`. */
@@ -128,7 +128,7 @@ export class ConsulClient {
     // 429: at least one server is not healthy; the body is the same.
     if (response.status !== 200 && response.status !== 429)
       throw new UnexpectedResponse(response.status, "Consul's autopilot");
-    return (healthSchema.parse(json(response, "Consul's autopilot")).Servers ?? []).map((s) => ({
+    return (healthSchema.parse(parseJsonBody(response, "Consul's autopilot")).Servers ?? []).map((s) => ({
       name: s.Name,
       address: s.Address.replace(/:\d+$/, ""),
       version: s.Version.replace(/\+.*$/, ""),

@@ -1,7 +1,7 @@
 /** Consul's keys, sessions and catalog through any of several servers, with consistent reads and check-and-set writes. */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { requestAny, requireJson, requireOk, type HttpResponse, type TransportOptions } from "../http";
+import { requestWithFailover, requireJson, requireOk, type HttpResponse, type TransportOptions } from "../http";
 
 export interface ConsulEntry {
   readonly value: string;
@@ -154,7 +154,7 @@ export class ConsulCluster {
   }
 
   private send(method: "GET" | "PUT" | "DELETE", path: string, body?: string): Promise<HttpResponse> {
-    return requestAny("Consul", this.addresses, path, {
+    return requestWithFailover("Consul", this.addresses, path, {
       connectTimeout: CONNECT_TIMEOUT,
       responseTimeout: RESPONSE_TIMEOUT,
       ...this.transport,

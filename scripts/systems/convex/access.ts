@@ -4,11 +4,11 @@ import { JOBS } from "../../../contracts/services";
 import { withoutCredentials } from "../credentials";
 import type { Connection } from "../connection";
 import { commandHints } from "../connect";
-import { LOGIN_ENVIRONMENT, inCheckout, loginCommand } from "../legacy/shell";
+import { LOGIN_ENVIRONMENT, wrapInCheckout, loginCommand } from "../legacy/shell";
 import { LEGACY } from "../machines";
 import { runScript } from "../ssh";
 import type { Side } from "../sides";
-import { instanceOfAdminKey } from "./admin-key";
+import { parseAdminKeyInstance } from "./admin-key";
 import { adminKeyStore } from "./admin-key-store";
 
 /** Environment variable that supplies the legacy admin key when no command on the legacy host can print it. */
@@ -43,7 +43,7 @@ export function convexAccess(connection: Connection, side: Side): ConvexAccess {
     adminKey: cached,
     log: side === "nomad" ? `its log (${commandHints(connection.env).log(JOBS.convex)})` : "its log on the legacy host",
     instanceName: async () =>
-      side === "nomad" ? connection.env.dataPlane.convexInstance : instanceOfAdminKey(await cached())!,
+      side === "nomad" ? connection.env.dataPlane.convexInstance : parseAdminKeyInstance(await cached())!,
   };
 }
 
@@ -82,7 +82,7 @@ function memoize(load: () => Promise<string>): () => Promise<string> {
 async function readLegacyKey({ env, variables, machine }: Connection): Promise<string> {
   const given = variables[LEGACY_KEY_VARIABLE]?.trim();
   if (given) {
-    if (instanceOfAdminKey(given) === undefined)
+    if (parseAdminKeyInstance(given) === undefined)
       throw new ProblemError(
         "no-admin-key",
         { variable: LEGACY_KEY_VARIABLE },
@@ -98,11 +98,11 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
         `so legacy's Convex cannot be read; export the variable, or add the command, ` +
         `for example: docker compose exec -T backend ./generate_admin_key.sh`,
     );
-  const lines = await runScript(machine(LEGACY), asLoginUser(checkout, convexAdminKey), {
+  const lines = await runScript(machine(LEGACY), loginUserScript(checkout, convexAdminKey), {
     variables: withoutCredentials(variables),
   });
   // Convex's generate_admin_key.sh prints a heading before the key.
-  const key = lines.map((line) => line.trim()).findLast((line) => instanceOfAdminKey(line) !== undefined);
+  const key = lines.map((line) => line.trim()).findLast((line) => parseAdminKeyInstance(line) !== undefined);
   if (!key)
     throw new Error(
       `"${convexAdminKey}" on the legacy host printed no admin key (<instance>|01…) in ${lines.length} lines; ` +
@@ -112,5 +112,5 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
 }
 
 /** Returns a script that runs a command in the checkout as the login user, with the PATH of that user's login shell. */
-export const asLoginUser = (checkout: string, command: string): string =>
-  inCheckout(checkout, `${LOGIN_ENVIRONMENT}\n${loginCommand(command)}`);
+export const loginUserScript = (checkout: string, command: string): string =>
+  wrapInCheckout(checkout, `${LOGIN_ENVIRONMENT}\n${loginCommand(command)}`);

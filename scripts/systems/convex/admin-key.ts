@@ -19,14 +19,14 @@ export interface AdminKeyIdentity {
 }
 
 /** Derives the AES key with NIST SP 800-108 in counter mode: the first 16 bytes of one HMAC-SHA256 round. */
-function sealingKey(secret: Buffer): Uint8Array {
+function deriveEncryptionKey(secret: Buffer): Uint8Array {
   return createHmac("sha256", secret)
     .update(Buffer.concat([Buffer.from([0, 0, 0, 1]), Buffer.from("admin key")]))
     .digest()
     .subarray(0, 16);
 }
 
-function varint(value: number): number[] {
+function encodeVarint(value: number): number[] {
   const bytes: number[] = [];
   for (let rest = BigInt(value); ; rest >>= 7n) {
     const low = Number(rest & 0x7fn);
@@ -61,19 +61,21 @@ export function computeAdminKey(
   if (secret.length !== SECRET_LENGTH)
     throw new Error(`the instance secret has ${secret.length} bytes; Convex requires ${SECRET_LENGTH}`);
   // Encode the AdminKey message of convex_keys.proto: field 2 is the issue time, field 3 the member ID (0).
-  const plaintext = Uint8Array.from([0x10, ...varint(issued), 0x18, 0x00]);
-  return `${instance}|${Buffer.concat([VERSION, nonce, gcmsiv(sealingKey(secret), nonce, VERSION).encrypt(plaintext)]).toString("hex")}`;
+  const plaintext = Uint8Array.from([0x10, ...encodeVarint(issued), 0x18, 0x00]);
+  return `${instance}|${Buffer.concat([VERSION, nonce, gcmsiv(deriveEncryptionKey(secret), nonce, VERSION).encrypt(plaintext)]).toString("hex")}`;
 }
 
 /** Decrypts a key; undefined when it is malformed or belongs to another secret. */
 export function decryptAdminKey(key: string, secret: Buffer): AdminKeyIdentity | undefined {
-  const { instance, hex } = split(key) ?? {};
+  const { instance, hex } = splitAdminKey(key) ?? {};
   if (instance === undefined || hex === undefined) return undefined;
   const bytes = Buffer.from(hex, "hex");
   const nonce = bytes.subarray(VERSION.length, VERSION.length + NONCE_LENGTH);
   let plaintext: Uint8Array;
   try {
-    plaintext = gcmsiv(sealingKey(secret), nonce, VERSION).decrypt(bytes.subarray(VERSION.length + NONCE_LENGTH));
+    plaintext = gcmsiv(deriveEncryptionKey(secret), nonce, VERSION).decrypt(
+      bytes.subarray(VERSION.length + NONCE_LENGTH),
+    );
   } catch {
     return undefined;
   }
@@ -105,11 +107,11 @@ function parseVarintFields(message: Uint8Array): ReadonlyMap<number, bigint> {
 }
 
 /** Returns the instance name in an admin key; undefined if the text is not in the key format. */
-export function instanceOfAdminKey(key: string): string | undefined {
-  return split(key)?.instance;
+export function parseAdminKeyInstance(key: string): string | undefined {
+  return splitAdminKey(key)?.instance;
 }
 
-function split(key: string): { readonly instance: string; readonly hex: string } | undefined {
+function splitAdminKey(key: string): { readonly instance: string; readonly hex: string } | undefined {
   const found = /^([a-zA-Z0-9][a-zA-Z0-9_-]*)\|(01(?:[0-9a-f]{2})+)$/.exec(key.trim());
   return found && found[2].length >= 2 * (VERSION.length + NONCE_LENGTH + TAG_LENGTH + 1)
     ? { instance: found[1], hex: found[2] }

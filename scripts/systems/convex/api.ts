@@ -11,12 +11,12 @@ import { parseJson } from "../../command/json";
 /** The backend takes seconds to read a 5 MB page, or to count a table right after it starts. */
 const RESPONSE_TIMEOUT = Duration.minutes(1);
 /** Long enough to upload one snapshot part over a slow connection. */
-const PART_TIMEOUT = Duration.minutes(10);
+const UPLOAD_PART_TIMEOUT = Duration.minutes(10);
 /** A backend restarts within this time; a longer outage needs an operator. */
 const QUERY_RETRY_TIMEOUT = Duration.seconds(30);
 const RETRY_INTERVAL = Duration.seconds(1);
 /** HTTP status that Convex returns when a function fails. */
-const FUNCTION_FAILED = 560;
+const FUNCTION_FAILED_STATUS = 560;
 const MAX_ERROR_LENGTH = 300;
 
 export type ConvexFailureReason = "key-refused" | "no-function" | "function-failed" | "unavailable" | "refused";
@@ -33,7 +33,7 @@ export class ConvexFailure extends Error {
 }
 
 /** Whether a response was too large to be read into memory. */
-export function isTooLarge(error: unknown): boolean {
+export function isResponseTooLarge(error: unknown): boolean {
   return error instanceof Unreachable && /more than \d+ bytes/.test(error.message);
 }
 
@@ -70,7 +70,7 @@ export class ConvexApi {
     const { status, text } = await request(`${this.access.address}${path}`, {
       method: "POST",
       signal: this.options.signal,
-      responseTimeout: PART_TIMEOUT,
+      responseTimeout: UPLOAD_PART_TIMEOUT,
       headers: {
         authorization: `Convex ${key}`,
         "content-type": binary ? "application/octet-stream" : "application/json",
@@ -115,7 +115,7 @@ export class ConvexApi {
       } catch (error) {
         const unavailable =
           (error instanceof ConvexFailure && error.reason === "unavailable") ||
-          (error instanceof Unreachable && ["refused", "other"].includes(error.reason) && !isTooLarge(error));
+          (error instanceof Unreachable && ["refused", "other"].includes(error.reason) && !isResponseTooLarge(error));
         if (!unavailable || Date.now() >= deadline || this.options.signal?.aborted) throw error;
         await this.pause();
       }
@@ -123,7 +123,7 @@ export class ConvexApi {
   }
 
   private read(response: HttpResponse, path: string, key: string | undefined): Value {
-    if (response.status !== 200 && response.status !== FUNCTION_FAILED)
+    if (response.status !== 200 && response.status !== FUNCTION_FAILED_STATUS)
       throw this.toFailure(response.status, response.text, path, key);
     const { status, value, errorMessage = "" } = responseSchema.parse(JSON.parse(response.text));
     if (status === "success") return jsonToConvex(value as Parameters<typeof jsonToConvex>[0]);

@@ -12,7 +12,7 @@ import type { ConvexAccess } from "./access";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 export const CLI_VERSION = "1.48.0";
-const PACKAGE = "node_modules/convex";
+const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
 /**
  * The only environment variables passed to the CLI. Excludes credentials, CONVEX_DEPLOYMENT (which crashes it), and
  * variables that reveal an automated caller.
@@ -31,7 +31,7 @@ const INHERITED_VARIABLES = [
   "no_proxy",
 ] as const;
 /** Number of recent output lines kept to explain a failure. */
-const KEPT_LINES = 20;
+const MAX_RECENT_LINES = 20;
 /** Delay between SIGTERM and SIGKILL. Short, because the CLI has nothing to clean up. */
 const KILL_TIMEOUT_MS = 5_000;
 
@@ -71,10 +71,11 @@ export interface ConvexCli {
 }
 
 export function convexCli(access: ConvexAccess, io: CliDependencies): ConvexCli {
-  const run = (args: readonly string[], project: Project, input?: string) => runCli(access, args, project, io, input);
+  const run = (args: readonly string[], project: TemporaryProject, input?: string) =>
+    runCli(access, args, project, io, input);
   return {
     exportSnapshot: async (path, { includeFiles }) => {
-      await inProject(
+      await withTemporaryProject(
         io,
         async (project) =>
           void (await run(
@@ -85,14 +86,17 @@ export function convexCli(access: ConvexAccess, io: CliDependencies): ConvexCli 
       await chmod(path, 0o600);
     },
     importSnapshot: (path) =>
-      inProject(io, async (project) => void (await run(["import", "--replace-all", "-y", resolve(path)], project))),
+      withTemporaryProject(
+        io,
+        async (project) => void (await run(["import", "--replace-all", "-y", resolve(path)], project)),
+      ),
     deploy: (folder) =>
-      inProject(io, async (project) => {
+      withTemporaryProject(io, async (project) => {
         await copyFunctions(folder, project);
         await run(["deploy", "--typecheck", "disable", "-y"], project);
       }),
     environment: () =>
-      inProject(io, async (project) => {
+      withTemporaryProject(io, async (project) => {
         const names = (await run(["env", "list", "--names-only"], project))
           .split("\n")
           .map((line) => line.trim())
@@ -103,17 +107,18 @@ export function convexCli(access: ConvexAccess, io: CliDependencies): ConvexCli 
         return values;
       }),
     setEnvironment: (values) =>
-      inProject(io, async (project) => {
+      withTemporaryProject(io, async (project) => {
         // Pass the value on standard input, since an argument would show in the process list. The CLI strips one
         // trailing newline.
         for (const [name, value] of Object.entries(values))
           await run(["env", "set", "--force", name], project, `${value}\n`);
       }),
-    removeEnvironment: (name) => inProject(io, async (project) => void (await run(["env", "remove", name], project))),
+    removeEnvironment: (name) =>
+      withTemporaryProject(io, async (project) => void (await run(["env", "remove", name], project))),
   };
 }
 
-interface Project {
+interface TemporaryProject {
   readonly folder: string;
 }
 
@@ -121,9 +126,9 @@ interface Project {
  * Runs `work` in a temporary project folder. The CLI requires a package.json that lists convex, and must not load the
  * operator's .env files.
  */
-async function inProject<T>(
-  { packageFolder = PACKAGE }: CliDependencies,
-  work: (project: Project) => Promise<T>,
+async function withTemporaryProject<T>(
+  { packageFolder = CONVEX_PACKAGE_FOLDER }: CliDependencies,
+  work: (project: TemporaryProject) => Promise<T>,
 ): Promise<T> {
   const installed = resolve(packageFolder);
   const { version } = existsSync(join(installed, "package.json"))
@@ -151,7 +156,7 @@ async function inProject<T>(
  * Copies the app's Convex functions into the temporary project. A deploy writes generated code next to them, and the
  * pinned checkout must stay clean.
  */
-async function copyFunctions(source: string, { folder }: Project): Promise<void> {
+async function copyFunctions(source: string, { folder }: TemporaryProject): Promise<void> {
   const settings = join(source, "convex.json");
   const functions = existsSync(settings)
     ? ((JSON.parse(readFileSync(settings, "utf8")) as { functions?: string }).functions ?? "convex/")
@@ -176,8 +181,8 @@ async function copyFunctions(source: string, { folder }: Project): Promise<void>
 async function runCli(
   access: ConvexAccess,
   args: readonly string[],
-  { folder }: Project,
-  { variables, signal, onLine = () => undefined, packageFolder = PACKAGE }: CliDependencies,
+  { folder }: TemporaryProject,
+  { variables, signal, onLine = () => undefined, packageFolder = CONVEX_PACKAGE_FOLDER }: CliDependencies,
   input = "",
 ): Promise<string> {
   const key = await access.adminKey();
@@ -211,9 +216,9 @@ async function runCli(
     const recentLines: string[] = [];
     const relay = (line: string): void => {
       const redacted = line.replaceAll(key, "<admin key>").trim();
-      if (redacted === "" || redacted === recentLines.at(-1) || NOISE.test(redacted)) return;
+      if (redacted === "" || redacted === recentLines.at(-1) || SUPPRESSED_LINE_PATTERN.test(redacted)) return;
       recentLines.push(redacted);
-      if (recentLines.length > KEPT_LINES) recentLines.shift();
+      if (recentLines.length > MAX_RECENT_LINES) recentLines.shift();
       onLine(redacted);
     };
     // Standard output may contain a secret, so return it to the caller without relaying it.
@@ -247,8 +252,9 @@ async function runCli(
  * Output lines to suppress: stack frames, and links to the cloud dashboard, which shows nothing for a self-hosted
  * backend.
  */
-const NOISE = /^at \S|^throw err|^[{}^]+$|^\[Symbol|^Node\.js v|dashboard\.convex\.dev|cli\.bundle\.cjs:\d+$/;
-const ANSI = /\u001b\[[0-9;?]*[A-Za-z]/g;
+const SUPPRESSED_LINE_PATTERN =
+  /^at \S|^throw err|^[{}^]+$|^\[Symbol|^Node\.js v|dashboard\.convex\.dev|cli\.bundle\.cjs:\d+$/;
+const ANSI_ESCAPE_PATTERN = /\u001b\[[0-9;?]*[A-Za-z]/g;
 
 /** Calls `onLine` for each line of a stream, without ANSI escapes. A spinner's carriage return also ends a line. */
 function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void): void {
@@ -257,9 +263,9 @@ function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void)
   stream.on("data", (text: string) => {
     const lines = (rest + text).split(/\r?\n|\r/);
     rest = lines.pop()!;
-    for (const line of lines) onLine(line.replace(ANSI, ""));
+    for (const line of lines) onLine(line.replace(ANSI_ESCAPE_PATTERN, ""));
   });
   stream.on("end", () => {
-    if (rest !== "") onLine(rest.replace(ANSI, ""));
+    if (rest !== "") onLine(rest.replace(ANSI_ESCAPE_PATTERN, ""));
   });
 }

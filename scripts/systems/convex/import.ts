@@ -57,7 +57,7 @@ export class ImportFailed extends Error {
 }
 
 /** Returns the target's non-empty tables, and whether it has stored files. */
-export async function targetContents(instance: ConvexInstance): Promise<TargetContents> {
+export async function readTargetContents(instance: ConvexInstance): Promise<TargetContents> {
   const tables = [...(await instance.counts())]
     .filter(([, documents]) => documents > 0)
     .map(([name, documents]) => ({ name, documents }));
@@ -84,31 +84,35 @@ export async function importSnapshot(
         ? `import ${earlier.id} of this snapshot is complete: it finished after an earlier run of this command`
         : `import ${earlier.id} of this snapshot is already running: waiting for it to finish`,
     );
-    return { ...(await follow(instance, earlier.id, snapshot, records, options)), how: "followed", resumedParts: 0 };
+    return {
+      ...(await waitForImport(instance, earlier.id, snapshot, records, options)),
+      how: "followed",
+      resumedParts: 0,
+    };
   }
   if (known !== undefined && earlier?.state !== "uploaded" && earlier?.state !== "waiting_for_confirmation")
     await records.remove(name, snapshot);
   await requireNoOtherImport(instance, known);
-  options.mayReplace?.(await targetContents(instance));
+  options.mayReplace?.(await readTargetContents(instance));
   const { importId, resumedParts } =
     earlier && (await records.read(name, instance.access.address, snapshot))
       ? { importId: earlier.id, resumedParts: 0 }
       : await uploadSnapshot(instance, snapshot, { ...options, records });
-  return { ...(await follow(instance, importId, snapshot, records, options)), how: "imported", resumedParts };
+  return { ...(await waitForImport(instance, importId, snapshot, records, options)), how: "imported", resumedParts };
 }
 
 /**
  * Imports a snapshot with the Convex CLI, which cannot resume an interrupted upload.
  * @throws CliFailure, or any error from `mayReplace`
  */
-export async function importByCli(
+export async function importSnapshotWithCli(
   instance: ConvexInstance,
   cli: ConvexCli,
   path: string,
   { mayReplace, progress = silentProgress }: Pick<ImportOptions, "mayReplace" | "progress">,
 ): Promise<void> {
   await requireNoOtherImport(instance, undefined);
-  mayReplace?.(await targetContents(instance));
+  mayReplace?.(await readTargetContents(instance));
   const step = progress.step(`import at ${instance.access.side} by the convex CLI`);
   try {
     await cli.importSnapshot(path);
@@ -129,12 +133,12 @@ async function requireNoOtherImport(instance: ConvexInstance, own: string | unde
     );
 }
 
-async function follow(
+async function waitForImport(
   instance: ConvexInstance,
   importId: string,
   snapshot: SnapshotFile,
   records: UploadRecords,
-  { progress = silentProgress, log: say, signal, pollInterval: lookEvery = POLL_INTERVAL }: ImportOptions,
+  { progress = silentProgress, log: logMessage, signal, pollInterval: pollEvery = POLL_INTERVAL }: ImportOptions,
 ): Promise<Pick<ImportResult, "importId" | "written">> {
   const { side } = instance.access;
   const name = await instance.access.instanceName();
@@ -145,11 +149,11 @@ async function follow(
     if (message === lastMessage || (throttled && Date.now() - loggedAt < LOG_INTERVAL_MS)) return;
     lastMessage = message;
     if (throttled) loggedAt = Date.now();
-    say?.(message);
+    logMessage?.(message);
   };
   try {
     for (;;) {
-      const status = await pollStatus(instance, importId, say);
+      const status = await pollStatus(instance, importId, logMessage);
       if (!status)
         throw new ImportFailed(
           `Convex of ${side} does not know import ${importId} any more; see which tables it has (gvfx data validate --against ${side} FILE), and import again`,
@@ -167,8 +171,8 @@ async function follow(
           `Convex of ${side} could not import ${snapshot.path}: ${status.message ?? `no reason given; see ${instance.access.log ?? "its log"}`}`,
         );
       }
-      if (status.state === "waiting_for_confirmation") await confirm(instance, status);
-      await wait(lookEvery.milliseconds, undefined, { signal });
+      if (status.state === "waiting_for_confirmation") await confirmImport(instance, status);
+      await wait(pollEvery.milliseconds, undefined, { signal });
     }
   } catch (error) {
     step.failed(
@@ -201,7 +205,7 @@ async function pollStatus(
  * Confirms a pending import. On an error, checks the import's state: the confirmation may have succeeded although its
  * response was lost.
  */
-async function confirm(instance: ConvexInstance, { id }: ImportStatus): Promise<void> {
+async function confirmImport(instance: ConvexInstance, { id }: ImportStatus): Promise<void> {
   try {
     await instance.admin("/api/perform_import", { importId: id });
   } catch (error) {

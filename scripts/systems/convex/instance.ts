@@ -3,14 +3,14 @@ import { createHash } from "node:crypto";
 import type { Value } from "convex/values";
 import { Duration } from "../../../contracts/units";
 import { request } from "../http";
-import { ConvexApi, ConvexFailure, isTooLarge } from "./api";
-import type { Fields } from "./values";
+import { ConvexApi, ConvexFailure, isResponseTooLarge } from "./api";
+import type { ConvexDocument } from "./values";
 
 /**
  * Time to wait for table counts. After starting, a backend first counts its tables, which takes a minute for millions
  * of rows.
  */
-const SUMMARIES_TIMEOUT = Duration.minutes(3);
+const TABLE_SUMMARIES_TIMEOUT = Duration.minutes(3);
 /** The backend reads at most 5 MB per page; an oversized page is retried with fewer rows. */
 const PAGE_ROWS = 1_000;
 /** Timeout for each chunk of a stored file, which the backend fetches from its object store. */
@@ -62,7 +62,7 @@ export class ConvexInstance extends ConvexApi {
 
   /** Returns a table's document count, waiting if the backend has not counted its tables yet. */
   async count(table: string): Promise<number> {
-    const deadline = Date.now() + (this.options.summariesTimeout ?? SUMMARIES_TIMEOUT).milliseconds;
+    const deadline = Date.now() + (this.options.summariesTimeout ?? TABLE_SUMMARIES_TIMEOUT).milliseconds;
     for (;;) {
       try {
         return Number(await this.system("_system/cli/tableSize:default", { tableName: table }));
@@ -72,7 +72,7 @@ export class ConvexInstance extends ConvexApi {
           throw new ConvexFailure(
             "unavailable",
             `Convex of ${this.access.side} has not counted its tables after ` +
-              `${this.options.summariesTimeout ?? SUMMARIES_TIMEOUT} (TableSummariesUnavailable): ` +
+              `${this.options.summariesTimeout ?? TABLE_SUMMARIES_TIMEOUT} (TableSummariesUnavailable): ` +
               `it does so after each start; see ${this.access.log ?? "its log"}, and try again`,
           );
         await this.pause();
@@ -94,11 +94,15 @@ export class ConvexInstance extends ConvexApi {
    * @param pageRows page size; lower it to read only the first few.
    * @default 1000
    */
-  async *documents(table: string, order: "asc" | "desc" = "asc", pageRows = PAGE_ROWS): AsyncGenerator<Fields> {
+  async *documents(table: string, order: "asc" | "desc" = "asc", pageRows = PAGE_ROWS): AsyncGenerator<ConvexDocument> {
     let cursor: string | null = null;
     let numItems = pageRows;
     for (;;) {
-      let response: { readonly page: readonly Fields[]; readonly isDone: boolean; readonly continueCursor: string };
+      let response: {
+        readonly page: readonly ConvexDocument[];
+        readonly isDone: boolean;
+        readonly continueCursor: string;
+      };
       try {
         response = (await this.system("_system/cli/tableData:default", {
           table,
@@ -107,7 +111,7 @@ export class ConvexInstance extends ConvexApi {
         })) as unknown as typeof response;
       } catch (error) {
         // Rows that contain artifacts are large, so retry an oversized page with fewer rows.
-        if (!isTooLarge(error) || numItems === 1) throw error;
+        if (!isResponseTooLarge(error) || numItems === 1) throw error;
         numItems = Math.max(1, Math.floor(numItems / 4));
         continue;
       }
@@ -133,19 +137,19 @@ export class ConvexInstance extends ConvexApi {
 
   /** Lists the backend's imports, newest first if the backend sorts them. */
   async imports(): Promise<ImportStatus[]> {
-    const list = (await this.system("_system/cli/queryImport:list", {})) as unknown as readonly Fields[];
-    return list.map(importStatus);
+    const list = (await this.system("_system/cli/queryImport:list", {})) as unknown as readonly ConvexDocument[];
+    return list.map(parseImportStatus);
   }
 
   /** Returns an import's status; undefined if the ID is unknown. */
   async importStatus(importId: string): Promise<ImportStatus | undefined> {
-    const found = (await this.system("_system/cli/queryImport:default", { importId })) as Fields | null;
-    return found === null ? undefined : importStatus(found);
+    const found = (await this.system("_system/cli/queryImport:default", { importId })) as ConvexDocument | null;
+    return found === null ? undefined : parseImportStatus(found);
   }
 
   /** State of the newest export; undefined when there was none. */
   async exportState(): Promise<string | undefined> {
-    const found = (await this.system("_system/cli/exports:getLatest", {})) as Fields | null;
+    const found = (await this.system("_system/cli/exports:getLatest", {})) as ConvexDocument | null;
     return found === null ? undefined : String(found.state);
   }
 
@@ -175,8 +179,8 @@ export class ConvexInstance extends ConvexApi {
   }
 }
 
-function importStatus(row: Fields): ImportStatus {
-  const state = row.state as Fields;
+function parseImportStatus(row: ConvexDocument): ImportStatus {
+  const state = row.state as ConvexDocument;
   const text = (value: Value | undefined): string | undefined =>
     typeof value === "string" && value !== "" ? value : undefined;
   return {

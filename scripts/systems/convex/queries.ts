@@ -29,7 +29,7 @@ export class QueryFailed extends Error {
   }
 }
 
-export interface ConvexCalls {
+export interface ConvexQueryClient {
   readonly address: string;
   /** Runs a query, retrying transient failures. @throws QueryFailed, Unreachable or UnexpectedResponse */
   query(path: string, args: object, options?: { readonly adminKey?: string }): Promise<unknown>;
@@ -40,7 +40,11 @@ export interface ConvexCalls {
   clockAhead(): Promise<number>;
 }
 
-export function convexCalls(address: string, signal?: AbortSignal, retryAfter = RETRY_AFTER): ConvexCalls {
+export function createConvexQueryClient(
+  address: string,
+  signal?: AbortSignal,
+  retryAfter = RETRY_AFTER,
+): ConvexQueryClient {
   const queryOnce = async (path: string, args: object, adminKey: string | undefined): Promise<unknown> => {
     const response = await callFunction(address, "query", path, args, {
       adminKey,

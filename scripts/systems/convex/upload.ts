@@ -29,7 +29,7 @@ export interface SnapshotFile {
   readonly sha256: string;
 }
 
-const headSchema = z.object({
+const uploadHeaderSchema = z.object({
   kind: z.literal("upload"),
   address: z.string(),
   instance: z.string(),
@@ -40,13 +40,13 @@ const headSchema = z.object({
 });
 const partSchema = z.object({ kind: z.literal("part"), number: z.number(), token: z.unknown() });
 const finishedSchema = z.object({ kind: z.literal("finished"), importId: z.string() });
-const lineSchema = z.discriminatedUnion("kind", [headSchema, partSchema, finishedSchema]);
+const lineSchema = z.discriminatedUnion("kind", [uploadHeaderSchema, partSchema, finishedSchema]);
 
-type Head = z.infer<typeof headSchema>;
+type UploadHeader = z.infer<typeof uploadHeaderSchema>;
 
 /** The locally saved progress of an upload. */
 export interface UploadRecord {
-  readonly head: Head;
+  readonly head: UploadHeader;
   /** Tokens of the parts uploaded so far, in order. */
   readonly parts: readonly unknown[];
   /** ID of the resulting import, once the upload has finished. */
@@ -87,7 +87,7 @@ export class UploadRecords {
     return { head, parts, importId: rest.find((line) => line.kind === "finished")?.importId };
   }
 
-  async begin(instance: string, snapshot: SnapshotFile, head: Head): Promise<void> {
+  async begin(instance: string, snapshot: SnapshotFile, head: UploadHeader): Promise<void> {
     const file = this.file(instance, snapshot);
     await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     await rm(file, { force: true });
@@ -129,7 +129,7 @@ export async function uploadSnapshot(
   const name = await instance.access.instanceName();
   const { address, side } = instance.access;
   const known = await records.read(name, address, snapshot);
-  const { head, parts } = known ?? { head: await begin(instance, name, snapshot, options), parts: [] };
+  const { head, parts } = known ?? { head: await startUpload(instance, name, snapshot, options), parts: [] };
   const tokens = [...parts];
   const step = progress.step(`upload to ${side} (${address})`, snapshot.bytes);
   step.advance(Math.min(snapshot.bytes, tokens.length * head.partBytes));
@@ -181,16 +181,16 @@ export async function uploadSnapshot(
   }
 }
 
-async function begin(
+async function startUpload(
   instance: ConvexInstance,
   name: string,
   snapshot: SnapshotFile,
   { records, partBytes = PART_BYTES }: UploadOptions,
-): Promise<Head> {
+): Promise<UploadHeader> {
   const { uploadToken } = z
     .object({ uploadToken: z.string() })
     .parse(await instance.admin("/api/import/start_upload", undefined));
-  const head: Head = {
+  const head: UploadHeader = {
     kind: "upload",
     address: instance.access.address,
     instance: name,
@@ -206,9 +206,9 @@ async function begin(
 /** Retries a part upload on transient failures. This is safe, because the backend counts a duplicate part once. */
 async function withRetries<T>(
   work: () => Promise<T>,
-  { retryTimeout: patience = PART_RETRY_TIMEOUT, retryEvery = RETRY_INTERVAL, signal }: UploadOptions,
+  { retryTimeout: retryLimit = PART_RETRY_TIMEOUT, retryEvery = RETRY_INTERVAL, signal }: UploadOptions,
 ): Promise<T> {
-  const deadline = Date.now() + patience.milliseconds;
+  const deadline = Date.now() + retryLimit.milliseconds;
   for (;;) {
     try {
       return await work();

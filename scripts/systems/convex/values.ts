@@ -5,27 +5,29 @@
 import { isArrayBuffer } from "node:util/types";
 import { jsonToConvex, type Value } from "convex/values";
 
-export type Fields = Readonly<Record<string, Value | undefined>>;
+export type ConvexDocument = Readonly<Record<string, Value | undefined>>;
 
 /** Matches a JSON string, or a number outside a string. */
-const TOKEN = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
+const STRING_OR_NUMBER_PATTERN = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
 /**
  * Key of the wrapper object that preserves a number's source text. It cannot collide with data, because Convex forbids
  * field names that start with "$".
  */
-const NUMBER = "$gvfx";
-const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n };
+const NUMBER_WRAPPER_KEY = "$gvfx";
+const INT64_RANGE = { min: -(2n ** 63n), max: 2n ** 63n - 1n };
 
 /**
  * Parses one line of an export's documents.jsonl.
  * @throws SyntaxError when the line is not a JSON object
  */
-export function parseExported(line: string): Fields {
-  const marked = line.replace(TOKEN, (token) => (token.startsWith('"') ? token : `{"${NUMBER}":"${token}"}`));
+export function parseExportedDocument(line: string): ConvexDocument {
+  const marked = line.replace(STRING_OR_NUMBER_PATTERN, (token) =>
+    token.startsWith('"') ? token : `{"${NUMBER_WRAPPER_KEY}":"${token}"}`,
+  );
   const parsed: unknown = JSON.parse(marked);
-  if (parsed === null || typeof parsed !== "object" || Array.isArray(parsed) || NUMBER in parsed)
+  if (parsed === null || typeof parsed !== "object" || Array.isArray(parsed) || NUMBER_WRAPPER_KEY in parsed)
     throw new SyntaxError("the line is not a JSON object");
-  return decodeValue(parsed) as Fields;
+  return decodeValue(parsed) as ConvexDocument;
 }
 
 function decodeValue(value: unknown): Value {
@@ -33,7 +35,7 @@ function decodeValue(value: unknown): Value {
   if (Array.isArray(value)) return value.map(decodeValue);
   const entries = Object.entries(value);
   const [[key, content] = []] = entries;
-  if (entries.length === 1 && key === NUMBER) return parseNumber(content as string);
+  if (entries.length === 1 && key === NUMBER_WRAPPER_KEY) return parseNumber(content as string);
   // Exports encode bytes and special floats the same way as the API.
   if (entries.length === 1 && (key === "$bytes" || key === "$float"))
     return jsonToConvex(value as Parameters<typeof jsonToConvex>[0]);
@@ -47,14 +49,14 @@ function decodeValue(value: unknown): Value {
 function parseNumber(text: string): Value {
   if (!/^-?\d+$/.test(text) || text === "-0") return Number(text);
   const integer = BigInt(text);
-  return integer < INT64.min || integer > INT64.max ? Number(text) : integer;
+  return integer < INT64_RANGE.min || integer > INT64_RANGE.max ? Number(text) : integer;
 }
 
 /**
  * Whether two values are equal in Convex: types must match, -0 differs from 0, NaN equals NaN, and an absent field
  * differs from null.
  */
-export function sameValue(left: Value | undefined, right: Value | undefined): boolean {
+export function isSameConvexValue(left: Value | undefined, right: Value | undefined): boolean {
   if (Object.is(left, right)) return true;
   if (isArrayBuffer(left) || isArrayBuffer(right))
     return isArrayBuffer(left) && isArrayBuffer(right) && Buffer.from(left).equals(Buffer.from(right));
@@ -63,20 +65,20 @@ export function sameValue(left: Value | undefined, right: Value | undefined): bo
       Array.isArray(left) &&
       Array.isArray(right) &&
       left.length === right.length &&
-      left.every((item, i) => sameValue(item, right[i]))
+      left.every((item, i) => isSameConvexValue(item, right[i]))
     );
   if (typeof left !== "object" || typeof right !== "object" || left === null || right === null) return false;
-  const [ours, theirs] = [left as Fields, right as Fields];
+  const [ours, theirs] = [left as ConvexDocument, right as ConvexDocument];
   const keys = Object.keys(ours);
   return (
     keys.length === Object.keys(theirs).length &&
-    keys.every((key) => Object.hasOwn(theirs, key) && sameValue(ours[key], theirs[key]))
+    keys.every((key) => Object.hasOwn(theirs, key) && isSameConvexValue(ours[key], theirs[key]))
   );
 }
 
 /** Names of the fields in which two documents differ, sorted. */
-export function differingFields(left: Fields, right: Fields): string[] {
+export function differingFields(left: ConvexDocument, right: ConvexDocument): string[] {
   return [...new Set([...Object.keys(left), ...Object.keys(right)])]
-    .filter((name) => !sameValue(left[name], right[name]))
+    .filter((name) => !isSameConvexValue(left[name], right[name]))
     .sort();
 }

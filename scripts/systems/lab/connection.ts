@@ -5,16 +5,22 @@ import type { Environment, Lab } from "../../../environments/schema";
 import { readCredentials } from "../credentials";
 import type { Variables } from "../../command/io";
 import type { Engine } from "../docker";
-import { NOMAD_TOKENS, type Connection } from "../connection";
+import { NOMAD_TOKEN_OUTPUTS, type Connection } from "../connection";
 import { findMachine } from "../machines";
 import { NomadSecretStore } from "../nomad/secret-store";
 import { VaultClient } from "../vault";
 import { VaultSecretStore } from "../vault-secret-store";
 import { nomadAddresses } from "./clients";
-import { controlServerKey, exportedOperatorToken, labAccess, stackOutputs, withLabHostKeys } from "./credentials";
+import {
+  readHeadscaleApiKey,
+  exportedOperatorToken,
+  readLabAccess,
+  readStackOutputs,
+  withLabHostKeys,
+} from "./credentials";
 import { labMachines, publishedAddress } from "./machines";
 import { labProbeHosts } from "./probe-hosts";
-import { labIdentity } from "./ssh-login";
+import { writeLabIdentityFile } from "./ssh-login";
 
 /** Everything is local: a slower server is paused or partitioned, so the next one is tried. */
 const RESPONSE_TIMEOUT = Duration.seconds(6);
@@ -31,8 +37,8 @@ export function connectToLab(
   const env = withLabHostKeys(given);
   const machines = labMachines(env, lab);
   let controlKey: string | undefined;
-  const isUp = (): boolean => stackOutputs(env, "lab") !== undefined;
-  const identityFile = (): string | undefined => (isUp() ? labIdentity(env, lab) : undefined);
+  const isUp = (): boolean => readStackOutputs(env, "lab") !== undefined;
+  const identityFile = (): string | undefined => (isUp() ? writeLabIdentityFile(env, lab) : undefined);
   const connection: Connection = {
     env,
     variables,
@@ -40,7 +46,7 @@ export function connectToLab(
     credentials() {
       const own = readCredentials(variables, readFile);
       if (!isUp()) return own;
-      const { consul, vault } = labAccess(env);
+      const { consul, vault } = readLabAccess(env);
       return {
         ...own,
         consulToken: consul.token,
@@ -51,16 +57,16 @@ export function connectToLab(
         // Lazy and cached: few commands need the key, and reading it blocks the process.
         get tailscale() {
           if (!env.tailnet.enabled) return undefined;
-          controlKey ??= controlServerKey();
+          controlKey ??= readHeadscaleApiKey();
           return { apiKey: controlKey };
         },
       };
     },
     nomad(role) {
-      const { nomad } = labAccess(env);
-      const { stack, output } = NOMAD_TOKENS[role];
+      const { nomad } = readLabAccess(env);
+      const { stack, output } = NOMAD_TOKEN_OUTPUTS[role];
       // Use an operator's permissions, so that a missing one shows up in the lab.
-      const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? stackOutputs(env, stack)?.[output]?.value;
+      const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? readStackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
         throw new Error(
           `${stack} is not deployed in the lab, and this command needs its Nomad; bring it up with: npm run lab`,
@@ -73,13 +79,13 @@ export function connectToLab(
       };
     },
     consul() {
-      const { consul } = labAccess(env);
+      const { consul } = readLabAccess(env);
       // As in production, prefer an exported management token: after a rebuild, the token in the cutover's state no
       // longer exists.
       const own =
         variables.CONSUL_HTTP_TOKEN === consul.token
           ? consul.token
-          : stackOutputs(env, "cutover")?.["operator-consul-token"]?.value;
+          : readStackOutputs(env, "cutover")?.["operator-consul-token"]?.value;
       const addresses = machines
         .filter(({ role }) => role === "consul")
         .flatMap((machine) => publishedAddress(machine, CLUSTER_PORTS.consulHttps) ?? [])
@@ -95,7 +101,7 @@ export function connectToLab(
         ? new VaultSecretStore(connection.vault(purpose), env.vault.kvMount)
         : new NomadSecretStore(connection.nomad("operator")),
     vault(_purpose, transport) {
-      const { vault } = labAccess(env);
+      const { vault } = readLabAccess(env);
       if (!vault) throw new Error(`"${env.name}" has no Vault`);
       return new VaultClient(vault.address, { ca: vault.caPem, ...transport }, vault.token);
     },

@@ -29,7 +29,7 @@ export interface LabAccess {
 type Outputs = Readonly<Record<string, { readonly value: unknown } | undefined>>;
 
 /** Outputs of a deployed stack; undefined when it was never deployed, or was destroyed. */
-export function stackOutputs(env: Environment, stack: string): Outputs | undefined {
+export function readStackOutputs(env: Environment, stack: string): Outputs | undefined {
   if (env.backend.kind !== "local")
     throw new Error(
       `the state of "${env.name}" is in HCP Terraform; the lab keeps its own in files (backend.kind = "local")`,
@@ -47,7 +47,7 @@ export function stackOutputs(env: Environment, stack: string): Outputs | undefin
   return Object.keys(outputs).length > 0 ? outputs : undefined;
 }
 
-function text(outputs: Outputs, name: string): string {
+function requireStringOutput(outputs: Outputs, name: string): string {
   const value = outputs[name]?.value;
   if (typeof value !== "string")
     throw new Error(
@@ -60,28 +60,28 @@ function text(outputs: Outputs, name: string): string {
  * Reads the lab's endpoints, tokens and SSH keys from its Terraform states.
  * @throws Error when LabStack is not deployed
  */
-export function labAccess(env: Environment): LabAccess {
-  const lab = stackOutputs(env, "lab");
+export function readLabAccess(env: Environment): LabAccess {
+  const lab = readStackOutputs(env, "lab");
   if (!lab) throw new Error("the lab is not up, so there is nothing to reach; start it with: npm run lab");
-  const caPem = text(lab, "ca");
-  const foundation = stackOutputs(env, "foundation");
+  const caPem = requireStringOutput(lab, "ca");
+  const foundation = readStackOutputs(env, "foundation");
   return {
-    consul: { address: env.consul.address, token: text(lab, "consul-token"), caPem },
+    consul: { address: env.consul.address, token: requireStringOutput(lab, "consul-token"), caPem },
     vault: env.vault && {
       address: env.vault.operatorAddress ?? env.vault.address,
-      token: text(lab, "vault-token"),
+      token: requireStringOutput(lab, "vault-token"),
       caPem,
     },
     nomad: foundation && {
       address: env.nomad.address,
-      token: text(foundation, "management-token"),
-      caPem: text(foundation, "nomad-ca"),
+      token: requireStringOutput(foundation, "management-token"),
+      caPem: requireStringOutput(foundation, "nomad-ca"),
     },
-    sshPrivateKey: text(lab, "ssh-private-key"),
+    sshPrivateKey: requireStringOutput(lab, "ssh-private-key"),
     hostKeys: Object.fromEntries(
       Object.keys(lab)
         .filter((name) => name.startsWith("host-key-"))
-        .map((name) => [name.slice("host-key-".length), text(lab, name)]),
+        .map((name) => [name.slice("host-key-".length), requireStringOutput(lab, name)]),
     ),
   };
 }
@@ -91,18 +91,18 @@ export function labAccess(env: Environment): LabAccess {
  * to another cluster.
  */
 export function exportedOperatorToken(env: Environment, token: string | undefined): string | undefined {
-  return token === stackOutputs(env, "foundation")?.["operator-token"]?.value ? token : undefined;
+  return token === readStackOutputs(env, "foundation")?.["operator-token"]?.value ? token : undefined;
 }
 
 /** Reads the administrator's API key from the lab's headscale server. */
-export function controlServerKey(): string {
+export function readHeadscaleApiKey(): string {
   return execFileSync("docker", ["exec", containerName("control"), "cat", "/keys/api"], { encoding: "utf8" }).trim();
 }
 
 /** Adds a running lab's SSH host keys to the environment. Returns any other environment unchanged. */
 export function withLabHostKeys(env: Environment): Environment {
-  if (!env.lab || !stackOutputs(env, "lab")) return env;
-  const { hostKeys } = labAccess(env);
+  if (!env.lab || !readStackOutputs(env, "lab")) return env;
+  const { hostKeys } = readLabAccess(env);
   const known = <T extends { readonly hostKey?: string }>(machine: string, ssh: T): T => ({
     ...ssh,
     hostKey: ssh.hostKey ?? hostKeys[machine],

@@ -2,7 +2,7 @@
 import { quoted } from "../../../contracts/shell";
 import type { Environment, Lab } from "../../../environments/schema";
 import type { OpenOptions } from "../connection";
-import { controlServerKey, labAccess, type LabAccess } from "./credentials";
+import { readHeadscaleApiKey, readLabAccess, type LabAccess } from "./credentials";
 import { labMachines, publishedAddress } from "./machines";
 import { listSshEndpoints, writeSshLogin } from "./ssh-login";
 import { writeCa } from "./variables";
@@ -90,7 +90,7 @@ export function shellExports(
   env: Environment,
   access: LabAccess,
   ca: CaFiles,
-  tailnetKey: () => string = controlServerKey,
+  tailnetKey: () => string = readHeadscaleApiKey,
 ): string {
   const { nomad, consul, vault } = access;
   const variables: Readonly<Record<string, string | undefined>> = {
@@ -121,7 +121,7 @@ export function formatLabEndpoints(
   env: Environment,
   section: Lab,
   { tokens, env: exports }: OpenOptions,
-  { access = labAccess, writeCaFile = writeCa, writeSsh = writeSshLogin }: EndpointSources = {},
+  { access = readLabAccess, writeCaFile = writeCa, writeSsh = writeSshLogin }: EndpointSources = {},
 ): string {
   const credentials = access(env);
   const ca: CaFiles = {

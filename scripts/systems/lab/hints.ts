@@ -1,28 +1,29 @@
 /** Suggested commands for a lab. */
-import { evaluationCommand, stopCommand } from "../nomad/dead-allocations";
+import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
 import type { CommandHints } from "../connection";
 
-const UP = "npm run lab";
-const GVFX = "npm run gvfx --";
+const LAB_UP_COMMAND = "npm run lab";
+const GVFX_COMMAND = "npm run gvfx --";
 
 export function labHints(namespace: string): CommandHints {
   return {
-    deploy: UP,
-    deployStack: () => UP,
-    diffStack: () => UP,
-    status: `${GVFX} lab status`,
-    lease: `GVFX_ENV=lab ${GVFX} lease status`,
-    job: (id) => `${GVFX} lab logs ${id}`,
-    log: (job) => `${GVFX} lab logs ${job}`,
-    allocation: (job) => `${GVFX} lab logs ${job}`,
-    evaluation: (job) => `eval "$(npm run -s gvfx -- lab open --env)" && ${evaluationCommand(namespace, job)}`,
-    reschedule: (allocation) => `eval "$(npm run -s gvfx -- lab open --env)" && ${stopCommand(namespace, allocation)}`,
-    machine: (name, unit) => `${GVFX} lab logs ${name}${unit ? ` --unit ${unit}` : ""}`,
-    consul: (name = "consul-1") => `${GVFX} lab logs ${name}`,
-    vault: `${GVFX} lab logs openbao`,
+    deploy: LAB_UP_COMMAND,
+    deployStack: () => LAB_UP_COMMAND,
+    diffStack: () => LAB_UP_COMMAND,
+    status: `${GVFX_COMMAND} lab status`,
+    lease: `GVFX_ENV=lab ${GVFX_COMMAND} lease status`,
+    job: (id) => `${GVFX_COMMAND} lab logs ${id}`,
+    log: (job) => `${GVFX_COMMAND} lab logs ${job}`,
+    allocation: (job) => `${GVFX_COMMAND} lab logs ${job}`,
+    evaluation: (job) => `eval "$(npm run -s gvfx -- lab open --env)" && ${jobEvalCommand(namespace, job)}`,
+    reschedule: (allocation) =>
+      `eval "$(npm run -s gvfx -- lab open --env)" && ${allocStopCommand(namespace, allocation)}`,
+    machine: (name, unit) => `${GVFX_COMMAND} lab logs ${name}${unit ? ` --unit ${unit}` : ""}`,
+    consul: (name = "consul-1") => `${GVFX_COMMAND} lab logs ${name}`,
+    vault: `${GVFX_COMMAND} lab logs openbao`,
     sealed: "docker restart gvfx-lab-openbao",
-    configuration: (node) => `${GVFX} lab exec ${node} -- ls -l /etc/nomad.d`,
-    onLegacy: (words) => `${GVFX} lab exec legacy -- sh -c '${words}'`,
+    configuration: (node) => `${GVFX_COMMAND} lab exec ${node} -- ls -l /etc/nomad.d`,
+    onLegacy: (words) => `${GVFX_COMMAND} lab exec legacy -- sh -c '${words}'`,
     vaultName: "OpenBao",
   };
 }

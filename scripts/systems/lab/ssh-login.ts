@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment, Lab } from "../../../environments/schema";
 import { replaceFile } from "../replace-file";
-import { labAccess, type LabAccess } from "./credentials";
+import { readLabAccess, type LabAccess } from "./credentials";
 import { labMachines, publishedAddress } from "./machines";
 
 export const SSH_FOLDER = ".gvfx/lab/ssh";
@@ -30,7 +30,7 @@ export function listSshEndpoints(env: Environment, lab: Lab): SshEndpoint[] {
 }
 
 /** Returns the contents of a known_hosts file for the endpoints. */
-export function knownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabAccess["hostKeys"]): string {
+export function formatKnownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabAccess["hostKeys"]): string {
   return endpoints.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
 }
 
@@ -40,7 +40,7 @@ export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): st
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];
   // Replace the files atomically: a concurrent ssh process may be reading them.
   replaceFile(key, access.sshPrivateKey, { secret: true });
-  replaceFile(hosts, knownHosts(listSshEndpoints(env, lab), access.hostKeys));
+  replaceFile(hosts, formatKnownHosts(listSshEndpoints(env, lab), access.hostKeys));
   return ["-i", key, "-o", "IdentitiesOnly=yes", "-o", `UserKnownHostsFile=${hosts}`];
 }
 
@@ -48,7 +48,7 @@ export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): st
  * Writes the lab's SSH private key from the Terraform state to a file, and returns its path.
  * @throws Error when the lab is not up
  */
-export function labIdentity(env: Environment, lab: Lab): string {
-  writeSshLogin(env, lab, labAccess(env));
+export function writeLabIdentityFile(env: Environment, lab: Lab): string {
+  writeSshLogin(env, lab, readLabAccess(env));
   return join(resolve(SSH_FOLDER), "id");
 }

@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { replaceFile } from "../replace-file";
-import { controlServerKey, labAccess, stackOutputs } from "./credentials";
+import { readHeadscaleApiKey, readLabAccess, readStackOutputs } from "./credentials";
 
 /** Provider cache shared by all five stacks, used unless a mirror is configured. */
 const PLUGIN_CACHE = ".gvfx/terraform-plugins";
@@ -12,8 +12,8 @@ const PLUGIN_CACHE = ".gvfx/terraform-plugins";
  * Returns Terraform's environment variables for a lab stack, unsetting inherited ones that may refer to another
  * cluster.
  */
-export function labVariables(env: Environment, stack: string): Record<string, string | undefined> {
-  return { ...terraformVariables(), ...credentials(env, stack) };
+export function labTerraformVariables(env: Environment, stack: string): Record<string, string | undefined> {
+  return { ...terraformVariables(), ...providerCredentials(env, stack) };
 }
 
 function terraformVariables(): Record<string, string | undefined> {
@@ -34,9 +34,9 @@ function terraformVariables(): Record<string, string | undefined> {
 }
 
 /** Returns the credentials for a stack's providers, in the same variables that an operator would set. */
-export function credentials(env: Environment, stack: string): Record<string, string> {
+export function providerCredentials(env: Environment, stack: string): Record<string, string> {
   if (stack === "lab") return {};
-  const { consul, vault, nomad } = labAccess(env);
+  const { consul, vault, nomad } = readLabAccess(env);
   const caFile = writeCa("lab", consul.caPem);
   const existing = {
     CONSUL_HTTP_TOKEN: consul.token,
@@ -44,10 +44,10 @@ export function credentials(env: Environment, stack: string): Record<string, str
     ...(vault && { VAULT_TOKEN: vault.token, VAULT_CACERT: caFile }),
   };
   if (stack === "foundation")
-    return { ...existing, ...(env.tailnet.enabled ? { TAILSCALE_API_KEY: controlServerKey() } : {}) };
+    return { ...existing, ...(env.tailnet.enabled ? { TAILSCALE_API_KEY: readHeadscaleApiKey() } : {}) };
   if (!nomad) return existing;
   // As in production, cutover needs the management token to write ACLs; data-plane and app use the deployer token.
-  const deployer = stackOutputs(env, "foundation")?.["deployer-token"]?.value;
+  const deployer = readStackOutputs(env, "foundation")?.["deployer-token"]?.value;
   return { ...existing, NOMAD_TOKEN: stack === "cutover" ? nomad.token : String(deployer) };
 }
 

@@ -5,9 +5,9 @@ import { LEGACY } from "../machines";
 import { runScript } from "../ssh";
 import { type SqlDatabase, queryScript } from "./psql";
 import { checkoutRunner, type ScriptRunner } from "./shell";
-import { TIMESCALE_KEY, effectiveValues } from "./variables";
+import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "./variables";
 import type { LegacyHost } from "./types";
-import { legacyHost, type HostCommands } from "./host";
+import { createLegacyHostClient, type HostCommands } from "./host";
 
 /** Substring that identifies the lease program in a process's command line (docs/guides/legacy-lease.md). */
 export const LEASE_PROGRAM = "worker-lease";
@@ -31,7 +31,7 @@ const createScriptRunner = (connection: Connection, signal?: AbortSignal): Scrip
 
 /** Returns an SSH client for the legacy host. @throws Error when its host key is unknown */
 export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal): LegacyHost =>
-  legacyHost(hostCommands(connection.env), createScriptRunner(connection, signal));
+  createLegacyHostClient(hostCommands(connection.env), createScriptRunner(connection, signal));
 
 /** Returns a client for the Postgres database in the legacy processes' TIMESCALE_URL. */
 export function legacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
@@ -41,7 +41,9 @@ export function legacyDatabase(connection: Connection, signal?: AbortSignal): Sq
   return {
     address: "the database of TIMESCALE_URL on the legacy host",
     async query(sql) {
-      const { [TIMESCALE_KEY]: address = "" } = await effectiveValues(host, dataMove, [TIMESCALE_KEY]);
+      const { [TIMESCALE_URL_VARIABLE]: address = "" } = await readEffectiveEnvValues(host, dataMove, [
+        TIMESCALE_URL_VARIABLE,
+      ]);
       return run(queryScript(address, sql));
     },
   };
@@ -51,7 +53,7 @@ export function legacyDatabase(connection: Connection, signal?: AbortSignal): Sq
  * Lists the workers on the legacy host that run without the lease, and so are missing from the lease status.
  * @throws Error when the host cannot be inspected
  */
-export async function unleasedWorkers(connection: Connection): Promise<readonly string[]> {
+export async function findWorkersWithoutLease(connection: Connection): Promise<readonly string[]> {
   if (connection.env.legacy.retired) return [];
   const { running, ours, strangers } = (await connectToLegacyHost(connection).inspect()).writers.worker;
   return [...(running && ours ? [running] : []), ...strangers]

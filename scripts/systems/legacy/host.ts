@@ -4,24 +4,24 @@ import type { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
 import { isDescendant, parseParents } from "./processes";
 import { findReadinessProblems } from "./readiness";
-import { CONVEX_KEY, TIMESCALE_KEY, TIMESCALE_SWITCHES } from "./variables";
+import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_SWITCHES } from "./variables";
 import {
-  PROGRAMS,
-  WRITERS,
+  WRITER_ENTRY_FILES,
+  WRITER_PROCESSES,
   type HostFile,
   type HostStatus,
   type LegacyHost,
-  type Writer,
+  type WriterProcess,
   type WriterStatus,
 } from "./types";
 import {
   inspectScript,
-  readScript,
-  reachScript,
-  replaceScript,
-  startScript,
-  stopScript,
-  valuesScript,
+  readFileScript,
+  checkUrlScript,
+  replaceFileScript,
+  startProcessScript,
+  stopProcessScript,
+  readEnvValuesScript,
 } from "./scripts";
 import { checkoutRunner, type ScriptRunner } from "./shell";
 
@@ -29,27 +29,27 @@ import { checkoutRunner, type ScriptRunner } from "./shell";
 const START_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 500;
 /** Latin-1 maps bytes one to one, so an env file in any encoding is written back unchanged. */
-const BYTES = "latin1";
+const BYTE_PRESERVING_ENCODING = "latin1";
 
 export interface HostCommands {
   readonly checkout: string;
-  readonly pidFiles: Readonly<Record<Writer, string>>;
+  readonly pidFiles: Readonly<Record<WriterProcess, string>>;
   /** The command that stops each writer; undefined to signal its PID instead. */
-  readonly stop: Readonly<Record<Writer, string | undefined>>;
-  readonly start: Readonly<Record<Writer, string>>;
+  readonly stop: Readonly<Record<WriterProcess, string | undefined>>;
+  readonly start: Readonly<Record<WriterProcess, string>>;
   /** Delay before SIGKILL, counted from SIGTERM or from the end of the stop command. */
   readonly grace: Duration;
 }
 
-export function legacyHost(commands: HostCommands, run: ScriptRunner): LegacyHost {
+export function createLegacyHostClient(commands: HostCommands, run: ScriptRunner): LegacyHost {
   const { checkout, pidFiles, stop, start, grace } = commands;
   const runInCheckout = checkoutRunner(run, checkout);
   const inspect = async (): Promise<HostStatus> =>
     parseHostStatus(
       await runInCheckout(
         inspectScript(
-          WRITERS.map((name) => ({ name, pidFile: pidFiles[name], program: PROGRAMS[name] })),
-          [CONVEX_KEY, TIMESCALE_KEY, ...TIMESCALE_SWITCHES],
+          WRITER_PROCESSES.map((name) => ({ name, pidFile: pidFiles[name], program: WRITER_ENTRY_FILES[name] })),
+          [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, ...TIMESCALE_SWITCHES],
         ),
       ),
       checkout,
@@ -58,20 +58,23 @@ export function legacyHost(commands: HostCommands, run: ScriptRunner): LegacyHos
     inspect,
     checkReadiness: async ({ commands: others = [], files = [] }) =>
       findReadinessProblems(runInCheckout, await inspect(), {
-        commands: [...WRITERS.flatMap((name) => [start[name], stop[name] ?? []].flat()), ...others],
+        commands: [...WRITER_PROCESSES.flatMap((name) => [start[name], stop[name] ?? []].flat()), ...others],
         files,
       }),
-    reaches: async (url) => (await runInCheckout(reachScript(url))).includes("yes"),
+    reaches: async (url) => (await runInCheckout(checkUrlScript(url))).includes("yes"),
     async readFile(path): Promise<HostFile | undefined> {
-      const [line] = (await runInCheckout(readScript(path))).filter((text) => text.startsWith("text"));
+      const [line] = (await runInCheckout(readFileScript(path))).filter((text) => text.startsWith("text"));
       if (line === undefined) return undefined;
       const bytes = Buffer.from(line.slice("text ".length), "base64");
-      return { text: bytes.toString(BYTES), sha256: createHash("sha256").update(bytes).digest("hex") };
+      return {
+        text: bytes.toString(BYTE_PRESERVING_ENCODING),
+        sha256: createHash("sha256").update(bytes).digest("hex"),
+      };
     },
     replaceFile: async (path, text, options) =>
-      void (await runInCheckout(replaceScript(path, Buffer.from(text, BYTES), options))),
+      void (await runInCheckout(replaceFileScript(path, Buffer.from(text, BYTE_PRESERVING_ENCODING), options))),
     async envValues(path, keys) {
-      const lines = await runInCheckout(valuesScript(path, keys));
+      const lines = await runInCheckout(readEnvValuesScript(path, keys));
       return Object.fromEntries(
         lines.flatMap((line) =>
           line.startsWith("value ") ? [[line.split(" ")[1], decodeBase64(line.split(" ")[2])]] : [],
@@ -80,21 +83,26 @@ export function legacyHost(commands: HostCommands, run: ScriptRunner): LegacyHos
     },
     stop: async (writer) =>
       void (await runInCheckout(
-        stopScript({ pidFile: pidFiles[writer], program: PROGRAMS[writer], command: stop[writer], grace }),
+        stopProcessScript({
+          pidFile: pidFiles[writer],
+          program: WRITER_ENTRY_FILES[writer],
+          command: stop[writer],
+          grace,
+        }),
       )),
     async start(writers) {
       // Start the worker first: the app's script starts every process that is not running, so starting the API would
       // also start a worker without the lease.
-      for (const writer of WRITERS.filter((name) => writers.includes(name))) {
+      for (const writer of WRITER_PROCESSES.filter((name) => writers.includes(name))) {
         if ((await inspect()).writers[writer].running) continue;
-        await runInCheckout(startScript(start[writer]));
+        await runInCheckout(startProcessScript(start[writer]));
         await waitForProcess(writer, inspect);
       }
     },
   };
 }
 
-async function waitForProcess(writer: Writer, inspect: () => Promise<HostStatus>): Promise<void> {
+async function waitForProcess(writer: WriterProcess, inspect: () => Promise<HostStatus>): Promise<void> {
   const isRunning = ({ running, ours }: WriterStatus): boolean => running !== undefined && ours;
   const status = await pollUntil(async () => (await inspect()).writers[writer], isRunning, {
     ms: START_TIMEOUT_MS,
@@ -116,7 +124,7 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
   const spellings = [checkout, decodeBase64(words.find(([kind]) => kind === "checkout")?.[1])].filter((path) =>
     path.startsWith("/"),
   );
-  const writer = (name: Writer): WriterStatus => {
+  const writer = (name: WriterProcess): WriterStatus => {
     const linesOf = (wanted: string): string[][] =>
       words.filter(([kind, of]) => kind === wanted && of === name).map((line) => line.slice(2));
     const [running] = linesOf("running").map(([pid, args]) => ({ pid: Number(pid), args: decodeBase64(args) }));
@@ -124,7 +132,7 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
     // Discard conflicting values: `ps -E` cannot distinguish a variable from the same text inside another variable's
     // value.
     const isAmbiguous = assignments.some(([key, value]) => assignments.some(([k, v]) => k === key && v !== value));
-    const { [CONVEX_KEY]: convexUrl, ...variables } = Object.fromEntries(
+    const { [CONVEX_URL_VARIABLE]: convexUrl, ...variables } = Object.fromEntries(
       isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeBase64(value)]),
     );
     const strangers = linesOf("match").flatMap(([pid, args, directory]) => {
@@ -134,7 +142,13 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
       const belongs = runsInCheckout(other.args, decodeBase64(directory), spellings);
       return belongs === false ? [] : [belongs ? other : { ...other, directoryUnknown: true }];
     });
-    return { running, ours: running?.args.includes(PROGRAMS[name]) === true, convexUrl, variables, strangers };
+    return {
+      running,
+      ours: running?.args.includes(WRITER_ENTRY_FILES[name]) === true,
+      convexUrl,
+      variables,
+      strangers,
+    };
   };
   const free = words.find(([kind]) => kind === "free")?.[1];
   if (free === undefined)

@@ -1,6 +1,6 @@
 /** Inspects the legacy host's processes with shell functions that work on Linux and macOS. */
 import { loadShellScript } from "../../../constructs/shell-script";
-import { FUNCTIONS } from "./shell";
+import { BASE_SHELL_FUNCTIONS } from "./shell";
 
 /**
  * Shell functions that inspect processes. These take a PID, and fail if the process cannot be inspected:
@@ -9,19 +9,19 @@ import { FUNCTIONS } from "./shell";
  * "process PID PARENT") and `matching TEXT` (prints "PID ARGUMENTS").
  */
 export const PROCESS_FUNCTIONS = [
-  FUNCTIONS,
+  BASE_SHELL_FUNCTIONS,
   loadShellScript("scripts/systems/legacy/process-functions.sh").trimEnd(),
 ].join("\n");
 
 /** The parent of each process, by PID. */
-export type Parents = ReadonlyMap<number, number>;
+export type ParentPids = ReadonlyMap<number, number>;
 
 /**
  * Parses the output of `list_parents`.
  * @param words each output line, split into words
  * @throws Error when the list is empty, or lacks other users' processes
  */
-export function parseParents(words: readonly (readonly string[])[], machine: string): Parents {
+export function parseParents(words: readonly (readonly string[])[], machine: string): ParentPids {
   const parents = new Map(
     words.filter(([kind]) => kind === "process").map(([, pid, parent]) => [Number(pid), Number(parent)]),
   );
@@ -34,7 +34,7 @@ export function parseParents(words: readonly (readonly string[])[], machine: str
 }
 
 /** Whether `pid` is `from` or one of its descendants. */
-export function isDescendant(pid: number, from: number | undefined, parents: Parents): boolean {
+export function isDescendant(pid: number, from: number | undefined, parents: ParentPids): boolean {
   for (let at: number | undefined = pid; at !== undefined && at > 0; at = parents.get(at)) if (at === from) return true;
   return false;
 }

@@ -1,29 +1,29 @@
 /** Scripts that run psql on the legacy host. */
 import { quoted } from "../../../contracts/shell";
-import { LOGIN_PATH } from "./shell";
+import { LOGIN_PATH_SCRIPT } from "./shell";
 
 /** Session settings that fix the output format, so that row hashes are comparable between Postgres servers. */
-const OPTIONS =
+const SESSION_OPTIONS =
   "-c timezone=UTC -c datestyle=ISO -c intervalstyle=postgres -c extra_float_digits=1 -c bytea_output=hex";
 
 /** Wraps a script to run in bash with the PATH of the user's login shell, which includes Homebrew's programs. */
-export const inBash = (body: string): string =>
-  `${LOGIN_PATH}\nbash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`;
+export const wrapInBash = (body: string): string =>
+  `${LOGIN_PATH_SCRIPT}\nbash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`;
 
-export const PSQL = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
+export const PSQL_COMMAND = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 
 /**
  * Returns an `export` command that points Postgres client programs at a database.
  * @param variables from `libpqVariables`
  */
-export const exportConnection = (variables: string): string =>
-  `export ${variables} PGOPTIONS=${quoted(OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
+export const libpqExportCommand = (variables: string): string =>
+  `export ${variables} PGOPTIONS=${quoted(SESSION_OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
 
 export const psqlScript = (variables: string, sql: string): string =>
-  `${exportConnection(variables)}\n${PSQL} <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
+  `${libpqExportCommand(variables)}\n${PSQL_COMMAND} <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
 
 /** Queries a database from the legacy host. @param url postgres://… */
-export const queryScript = (url: string, sql: string): string => inBash(psqlScript(libpqVariables(url), sql));
+export const queryScript = (url: string, sql: string): string => wrapInBash(psqlScript(libpqVariables(url), sql));
 
 /** Converts a Postgres URL to shell-quoted libpq variable assignments. @throws Error when it is not a Postgres URL */
 export function libpqVariables(url: string): string {

@@ -2,9 +2,9 @@
 import { quoted } from "../../../contracts/shell";
 import { PROCESS_FUNCTIONS } from "./processes";
 import { LOGIN_ENVIRONMENT, type ScriptRunner } from "./shell";
-import { WRITERS, type HostStatus } from "./types";
+import { WRITER_PROCESSES, type HostStatus } from "./types";
 
-export interface Needs {
+export interface HostRequirements {
   /** Values of `legacy.commands` that will be run. */
   readonly commands: readonly string[];
   /** Files in the checkout that will be replaced if they exist. */
@@ -18,7 +18,11 @@ interface Probe {
 }
 
 /** Runs the readiness checks, and returns a message for each problem. @param run runs a script in the checkout */
-export async function findReadinessProblems(run: ScriptRunner, status: HostStatus, needs: Needs): Promise<string[]> {
+export async function findReadinessProblems(
+  run: ScriptRunner,
+  status: HostStatus,
+  needs: HostRequirements,
+): Promise<string[]> {
   const commands = [...new Set(needs.commands)];
   const inSession = [...inspectionProbes(status), ...needs.files.map(fileProbe)];
   const inLogin = [...commands.flatMap(commandProbes), ...runtimeProbes(status, commands)];
@@ -34,7 +38,7 @@ export async function findReadinessProblems(run: ScriptRunner, status: HostStatu
 }
 
 function inspectionProbes({ writers }: HostStatus): Probe[] {
-  const running = WRITERS.flatMap((writer) =>
+  const running = WRITER_PROCESSES.flatMap((writer) =>
     writers[writer].ours ? [[writer, writers[writer].running!.pid] as const] : [],
   );
   return [
@@ -65,7 +69,7 @@ const fileProbe = (path: string): Probe => ({
   problem: `the SSH user may not replace ${path} in the legacy checkout. Fix: make the file and its directory writable for that user`,
 });
 
-const isExecutable = (program: string): string =>
+const executableTestCommand = (program: string): string =>
   program.includes("/") ? `[ -f ${program} ] && [ -x ${program} ]` : `bash -c 'command -v ${program}'`;
 
 function commandProbes(command: string): Probe[] {
@@ -75,8 +79,8 @@ function commandProbes(command: string): Probe[] {
       test: `bash -n -c ${quoted(command)}`,
       problem: `bash on the legacy host cannot parse "${command}". Fix: correct it in legacy.commands`,
     },
-    ...programsOf(command).map((program) => ({
-      test: isExecutable(program),
+    ...parseProgramNames(command).map((program) => ({
+      test: executableTestCommand(program),
       problem: `"${command}" needs ${program}, which the login shell on the legacy host does not find or may not execute. Fix: install it, add it to that shell's PATH, or correct legacy.commands`,
     })),
     ...(unit
@@ -95,16 +99,18 @@ function commandProbes(command: string): Probe[] {
  * manager, which has its own PATH.
  */
 function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Probe[] {
-  if (!commands.flatMap(programsOf).some((program) => /\/|^(ba|z)?sh$/.test(program))) return [];
-  const runtimes = WRITERS.flatMap((writer) => /^(bun|node)(?= )/.exec(writers[writer].running?.args ?? "")?.[0] ?? []);
+  if (!commands.flatMap(parseProgramNames).some((program) => /\/|^(ba|z)?sh$/.test(program))) return [];
+  const runtimes = WRITER_PROCESSES.flatMap(
+    (writer) => /^(bun|node)(?= )/.exec(writers[writer].running?.args ?? "")?.[0] ?? [],
+  );
   return [...new Set(runtimes)].map((runtime) => ({
-    test: isExecutable(runtime),
+    test: executableTestCommand(runtime),
     problem: `the legacy processes run on ${runtime}, which the login shell on the legacy host does not find, so they could not be started again. Fix: add it to PATH in that shell's startup files`,
   }));
 }
 
 /** Returns the programs that a command line names literally, up to the first step that could change the PATH. */
-export function programsOf(command: string): string[] {
+export function parseProgramNames(command: string): string[] {
   // Include programs that the command itself checks for with `command -v`, even inside quotes.
   const programs = [...command.matchAll(/command -v ([\w-]+) >\/dev\/null \|\| \{ echo/g)].map(([, name]) => name);
   for (const part of command.replace(/\\.|'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|\d?>&\d?|&>/g, "?").split(/[;&|\n]+/)) {

@@ -6,7 +6,7 @@ import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
 import { PROCESS_FUNCTIONS } from "./processes";
-import { FUNCTIONS, LOGIN_ENVIRONMENT, loginCommand } from "./shell";
+import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT, loginCommand } from "./shell";
 
 /** Number of trailing output lines shown when a start command fails. */
 const ERROR_LINES = 5;
@@ -39,7 +39,7 @@ export function inspectScript(
  * Returns a script that prints "yes" if the URL responds successfully. It fails without curl, which would otherwise
  * look like a stopped server.
  */
-export function reachScript(url: string): string {
+export function checkUrlScript(url: string): string {
   return `command -v curl >/dev/null || { echo "curl is not on the legacy host. Fix: install it" >&2; exit 1; }
 if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/dev/null; exit 0`;
 }
@@ -48,8 +48,8 @@ if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/
  * Returns a script that prints a file as `text <base64>`, or nothing if it is missing. It fails for an unreadable file,
  * which would otherwise look empty.
  */
-export function readScript(path: string): string {
-  return `${FUNCTIONS}
+export function readFileScript(path: string): string {
+  return `${BASE_SHELL_FUNCTIONS}
 file=${quoted(path)}
 [ -f "$file" ] || exit 0
 [ -r "$file" ] || { echo "the SSH user may not read $file" >&2; exit 1; }
@@ -60,12 +60,12 @@ echo "text $(b64 <"$file")"`;
  * Returns a script that replaces a file atomically, preserving a symlink to it. It exits with 3 if the file's SHA-256
  * is not `expected`.
  */
-export function replaceScript(
+export function replaceFileScript(
   path: string,
   text: Buffer,
   { expected, backup }: { readonly expected: string; readonly backup?: string },
 ): string {
-  return `${FUNCTIONS}
+  return `${BASE_SHELL_FUNCTIONS}
 set -eu
 file=$(target_of ${quoted(path)})
 [ "$(sum <"$file")" = ${expected} ] || { echo "${path} was changed by someone else in the meantime" >&2; exit 3; }
@@ -84,7 +84,7 @@ mv -f "$new" "$file"`;
  * Returns a script that sources an env file in bash, as the app's scripts do, and prints `value <key> <base64>` for
  * each key that is set.
  */
-export function valuesScript(path: string, keys: readonly string[]): string {
+export function readEnvValuesScript(path: string, keys: readonly string[]): string {
   const inner =
     'set -a; . "./$1" >/dev/null 2>&1; shift; for key; do if [ -n "${!key+x}" ]; then echo "value $key $(printf %s "${!key}" | base64 | tr -d "\\n")"; fi; done';
   return `if [ -f ${quoted(path)} ]; then env -i HOME="$HOME" PATH="$PATH" bash -c ${quoted(inner)} _ ${[path, ...keys].map(quoted).join(" ")} </dev/null; fi`;
@@ -94,7 +94,7 @@ export function valuesScript(path: string, keys: readonly string[]): string {
  * Returns a script that stops the process in a PID file with `command` or SIGTERM, then sends SIGKILL after the grace
  * period. It exits with 3 if the PID belongs to another program, and 4 if the process survives.
  */
-export function stopScript({
+export function stopProcessScript({
   pidFile,
   program,
   command,
@@ -106,7 +106,7 @@ export function stopScript({
   readonly grace: Duration;
 }): string {
   const tenths = Math.ceil(grace.seconds * 10);
-  return `${FUNCTIONS}
+  return `${BASE_SHELL_FUNCTIONS}
 ${LOGIN_ENVIRONMENT}
 file=${quoted(pidFile)}
 pid=$(pid_in "$file"); [ -n "$pid" ] || exit 0
@@ -124,7 +124,7 @@ if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;
  * Returns a script that runs a start command with the login shell's environment, so that bun is on the PATH. Output
  * goes to a file, so that the started process does not keep the SSH session open.
  */
-export function startScript(command: string): string {
+export function startProcessScript(command: string): string {
   return `${LOGIN_ENVIRONMENT}
 said=$(mktemp)
 trap 'rm -f "$said"' EXIT

@@ -6,7 +6,7 @@ import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 
 /** Here-document delimiter, chosen not to match any line of an env file. */
-const END = "GVFX_END_OF_SCRIPT";
+const HEREDOC_DELIMITER = "GVFX_END_OF_SCRIPT";
 /**
  * Time allowed for the login shell's startup files. They take a second or two, but hang if they wait for a terminal.
  */
@@ -23,16 +23,16 @@ export type ScriptRunner = (script: string) => Promise<readonly string[]>;
 export const checkoutRunner =
   (run: ScriptRunner, checkout: string): ScriptRunner =>
   (body) =>
-    run(inCheckout(checkout, body));
+    run(wrapInCheckout(checkout, body));
 
-export function inCheckout(checkout: string, body: string): string {
+export function wrapInCheckout(checkout: string, body: string): string {
   return [
     'as_login() { if [ "$(id -u)" -eq 0 ] && [ -n "${SUDO_USER:-}" ]; then sudo -n -H -u "$SUDO_USER" sh -s; else sh -s; fi; }',
-    `as_login <<'${END}'`,
+    `as_login <<'${HEREDOC_DELIMITER}'`,
     '[ ! -d "/run/user/$(id -u)" ] || export XDG_RUNTIME_DIR="${XDG_RUNTIME_DIR:-/run/user/$(id -u)}"',
     `cd ${quoted(checkout)} || exit 1`,
     body,
-    END,
+    HEREDOC_DELIMITER,
     "exit $?",
     "",
   ].join("\n");
@@ -47,7 +47,7 @@ export const LOGIN_ENVIRONMENT = loadShellScript("scripts/systems/legacy/login-e
  * Shell code that imports only PATH from the login shell, so that the user's PGHOSTADDR or PGSERVICE cannot redirect a
  * program.
  */
-export const LOGIN_PATH = `${LOGIN_ENVIRONMENT}
+export const LOGIN_PATH_SCRIPT = `${LOGIN_ENVIRONMENT}
 gvfx_path=$(load_login_environment; printf %s "$PATH") || exit 1
 PATH=$gvfx_path:$PATH`;
 
@@ -58,4 +58,4 @@ export const loginCommand = (command: string): string =>
   `(load_login_environment; exec bash -c ${quoted(command)}) </dev/null`;
 
 /** Shell functions for encoding, hashing, resolving symlinks and reading PID files. */
-export const FUNCTIONS = loadShellScript("scripts/systems/legacy/base-functions.sh").trimEnd();
+export const BASE_SHELL_FUNCTIONS = loadShellScript("scripts/systems/legacy/base-functions.sh").trimEnd();

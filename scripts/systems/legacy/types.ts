@@ -1,10 +1,13 @@
 /** The legacy host and its processes. */
 
 /** The legacy processes that write to the app's databases. */
-export const WRITERS = ["worker", "api"] as const;
-export type Writer = (typeof WRITERS)[number];
+export const WRITER_PROCESSES = ["worker", "api"] as const;
+export type WriterProcess = (typeof WRITER_PROCESSES)[number];
 /** Substring that identifies each writer in a process's command line. */
-export const PROGRAMS: Readonly<Record<Writer, string>> = { worker: "jobs/worker.ts", api: "api/server.ts" };
+export const WRITER_ENTRY_FILES: Readonly<Record<WriterProcess, string>> = {
+  worker: "jobs/worker.ts",
+  api: "api/server.ts",
+};
 
 /** A process of the legacy host. */
 export interface HostProcess {
@@ -32,13 +35,13 @@ export interface WriterStatus {
 }
 
 export interface HostStatus {
-  readonly writers: Readonly<Record<Writer, WriterStatus>>;
+  readonly writers: Readonly<Record<WriterProcess, WriterStatus>>;
   /** Free space on the checkout's file system. */
   readonly freeBytes: number;
 }
 
 /** Returns the error message, with a fix, for a running writer whose CONVEX_URL cannot be read. */
-export const describeUnknownConvex = (writer: string): string =>
+export const describeUnreadableConvexUrl = (writer: string): string =>
   `the legacy host does not show CONVEX_URL in the environment of the running ${writer}, so it may write to the wrong Convex. ` +
   `Fix: set legacy.host.ssh.user to the user that it runs as, put the variable in backend/.env, and restart it with the app's script`;
 
@@ -78,7 +81,7 @@ export interface LegacyHost {
   /** Sources an env file in a shell, and returns the values of the requested keys that are set. */
   envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
   /** Verifies a writer's identity, stops it and waits for its exit. @throws Error when it keeps running, or the pid is another program's */
-  stop(writer: Writer): Promise<void>;
+  stop(writer: WriterProcess): Promise<void>;
   /** Starts the writers that are not running, the worker first. @throws Error when one fails to start */
-  start(writers: readonly Writer[]): Promise<void>;
+  start(writers: readonly WriterProcess[]): Promise<void>;
 }

@@ -2,15 +2,15 @@
 import { STORE_SWITCHES, type StoreSwitch } from "../../../contracts/app-store";
 import type { LegacyHost } from "./types";
 
-export const CONVEX_KEY = "CONVEX_URL";
-export const TIMESCALE_KEY = "TIMESCALE_URL";
+export const CONVEX_URL_VARIABLE = "CONVEX_URL";
+export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
 /** The variable that enables the app's agent store, without which it cannot trade. */
-export const RL_OPS_KEY = STORE_SWITCHES.trading;
+export const TRADING_STORE_VARIABLE = STORE_SWITCHES.trading;
 /** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
 export const TIMESCALE_SWITCHES: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
 
 /** The values that the legacy processes get for the given keys: the first env file that sets a key wins. */
-export async function effectiveValues(
+export async function readEffectiveEnvValues(
   host: LegacyHost,
   { envFiles }: { readonly envFiles: readonly string[] },
   keys: readonly string[],

@@ -6,7 +6,7 @@ import { NomadApi } from "./api";
 const selfSchema = z.object({ AccessorID: z.string(), Type: z.string() });
 const tokensSchema = z.array(selfSchema.extend({ Name: z.string() }));
 /** The name that Nomad gives to the token created by an ACL bootstrap (nomad/acl_endpoint.go). */
-const BOOTSTRAP_TOKEN = "Bootstrap Token";
+const BOOTSTRAP_TOKEN_NAME = "Bootstrap Token";
 
 export class NomadAcl extends NomadApi {
   async hasManagementToken(): Promise<boolean> {
@@ -27,7 +27,9 @@ export class NomadAcl extends NomadApi {
     const own = selfSchema.parse(requireJson(await this.send("/v1/acl/token/self"), "Nomad's token")).AccessorID;
     const others = tokensSchema
       .parse(requireJson(await this.send("/v1/acl/tokens"), "Nomad's tokens"))
-      .filter(({ AccessorID, Name, Type }) => Type === "management" && Name === BOOTSTRAP_TOKEN && AccessorID !== own);
+      .filter(
+        ({ AccessorID, Name, Type }) => Type === "management" && Name === BOOTSTRAP_TOKEN_NAME && AccessorID !== own,
+      );
     for (const { AccessorID: id } of others)
       requireOk(await this.send(`/v1/acl/token/${id}`, { method: "DELETE" }), `removing the management token ${id}`);
     return others.length;

@@ -7,8 +7,8 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import {
   isRetryable,
-  json,
-  requestAny,
+  parseJsonBody,
+  requestWithFailover,
   requestHedged,
   requireOk,
   type HttpResponse,
@@ -45,12 +45,12 @@ export interface NomadRequest {
 const FAILOVER_TIMEOUT = Duration.seconds(3);
 const RETRY_INTERVAL = Duration.ms(500);
 /** Matches errors of a server that could not reach a leader, so the request was certainly not applied. */
-const NOTHING_DONE = /no cluster leader|no path to region|connection refused/i;
+const NOT_APPLIED_ERROR_PATTERN = /no cluster leader|no path to region|connection refused/i;
 /**
  * Matches all errors caused by a missing leader, including its loss mid-request, when the request may have been
  * applied.
  */
-const LEADERLESS =
+const NO_LEADER_ERROR_PATTERN =
   /no cluster leader|no path to region|leadership|connection refused|i\/o timeout|rpc error: (EOF|stream closed|session shutdown)/i;
 
 const runsSchema = z.array(z.object({ ID: z.string(), Status: z.string() })).nullable();
@@ -111,7 +111,8 @@ export class NomadApi {
         if (isRetryable(error, options.method) && Date.now() < end) return undefined;
         throw error;
       });
-      const leaderless = response?.status === 500 && (once ? NOTHING_DONE : LEADERLESS).test(response.text);
+      const leaderless =
+        response?.status === 500 && (once ? NOT_APPLIED_ERROR_PATTERN : NO_LEADER_ERROR_PATTERN).test(response.text);
       if (response && (!leaderless || Date.now() >= end)) return response;
       await pause(RETRY_INTERVAL.milliseconds);
     }
@@ -119,7 +120,7 @@ export class NomadApi {
 
   private sendToAny(path: string, { method = "GET", body, hedged }: NomadRequest): Promise<HttpResponse> {
     const { addresses, namespace, token, transport } = this.endpoint;
-    const send = hedged ? requestHedged : requestAny;
+    const send = hedged ? requestHedged : requestWithFailover;
     return send("Nomad", addresses, `${path}${path.includes("?") ? "&" : "?"}namespace=${namespace}`, {
       ...(addresses.length > 1 ? { connectTimeout: FAILOVER_TIMEOUT } : {}),
       ...transport,
@@ -132,5 +133,5 @@ export class NomadApi {
 
 /** Parses a JSON response body; undefined if it is empty. @throws UnexpectedResponse unless the status is 200 */
 export function parseBody(response: HttpResponse, what: string): unknown {
-  return requireOk(response, what).text === "" ? undefined : json(response, what);
+  return requireOk(response, what).text === "" ? undefined : parseJsonBody(response, what);
 }

@@ -34,7 +34,7 @@ function excludesNode({ TaskGroups }: z.infer<typeof jobSchema>, name: string): 
 }
 
 /** The command that reschedules a job's failed allocations without changing the job. */
-export function evaluationCommand(namespace: string, job: string): string {
+export function jobEvalCommand(namespace: string, job: string): string {
   return `nomad job eval -namespace ${namespace} -force-reschedule ${job}`;
 }
 
@@ -44,7 +44,7 @@ export async function evaluateJob(nomad: NomadApi, job: string): Promise<void> {
 }
 
 /** The command that reschedules an allocation. */
-export function stopCommand(namespace: string, allocation: string): string {
+export function allocStopCommand(namespace: string, allocation: string): string {
   return `nomad alloc stop -namespace ${namespace} ${allocation.slice(0, 8)}`;
 }
 
@@ -86,7 +86,7 @@ export function formatDeadAllocation({ job, id, node, reason }: DeadAllocation, 
   return [
     `${job} is not running on ${node}: ${id ? `allocation ${id.slice(0, 8)} terminated` : "it has no allocation there"}, and Nomad does not reschedule system jobs`,
     `  ${reason}`,
-    `  Fix: with the operator's token, run ${evaluationCommand(namespace, job)}`,
+    `  Fix: with the operator's token, run ${jobEvalCommand(namespace, job)}`,
   ].join("\n");
 }
 

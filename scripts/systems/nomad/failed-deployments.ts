@@ -46,7 +46,7 @@ const versionsSchema = z.object({
 });
 
 /** Routine task event types, which do not help to explain a failure. */
-const ROUTINE: ReadonlySet<string> = new Set([
+const ROUTINE_EVENT_TYPES: ReadonlySet<string> = new Set([
   "Received",
   "Task Setup",
   "Started",
@@ -113,7 +113,7 @@ export async function findFailedDeployment(
         oomKills: findOomKills(a),
         events: Object.entries(a.TaskStates ?? {}).flatMap(([task, { Events }]) =>
           (Events ?? [])
-            .filter(({ Type }) => !ROUTINE.has(Type))
+            .filter(({ Type }) => !ROUTINE_EVENT_TYPES.has(Type))
             .slice(-MAX_EVENTS)
             .map((event) => `${task}: ${formatTaskEvent(event)}`),
         ),

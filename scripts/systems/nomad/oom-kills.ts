@@ -3,17 +3,17 @@ import { Duration } from "../../../contracts/units";
 import { formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import type { NomadAllocation } from "./client";
 
-const RECENT = Duration.hours(24);
+const RECENT_KILL_WINDOW = Duration.hours(24);
 
 /** Returns a heading and a line for the newest kill of each task in the last day; nothing if there was none. */
 export function formatRecentOomKills(allocations: readonly NomadAllocation[], now: Date): string[] {
   const kills = allocations
     .flatMap(({ oomKills = [] }) => oomKills)
-    .filter(({ at }) => now.getTime() - at <= RECENT.milliseconds)
+    .filter(({ at }) => now.getTime() - at <= RECENT_KILL_WINDOW.milliseconds)
     // A confirmed kill takes precedence over a later, unconfirmed one.
     .sort((a, b) => Number(a.confirmed) - Number(b.confirmed) || a.at - b.at);
   const newest = new Map(kills.map((kill) => [`${kill.job}/${kill.task}`, kill]));
-  return newest.size === 0 ? [] : [`Killed in the last ${RECENT}`, ...[...newest.values()].map(formatLine)];
+  return newest.size === 0 ? [] : [`Killed in the last ${RECENT_KILL_WINDOW}`, ...[...newest.values()].map(formatLine)];
 }
 
 function formatLine(kill: OomKill): string {

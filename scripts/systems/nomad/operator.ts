@@ -169,7 +169,7 @@ export class NomadOperator {
   }
 
   /** Restores eligibility to nodes that an interrupted drill left draining or ineligible. @returns their names */
-  async openClosed(names: readonly string[]): Promise<readonly string[]> {
+  async restoreEligibility(names: readonly string[]): Promise<readonly string[]> {
     const nodes = nodesSchema.parse(await this.call("Nomad's nodes", "/v1/nodes?stale"));
     const closed = nodes
       .filter(

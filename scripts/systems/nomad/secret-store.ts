@@ -23,7 +23,7 @@ import { variableSchema } from "./schemas";
 const PLACEHOLDER = "PLACEHOLDER";
 /** Nomad's limit for the keys and values of one variable. */
 const MAX_BYTES = 64 * 1_024;
-const WITHOUT_VAULT = {};
+const NOMAD_STORE_SETTINGS = {};
 
 const storedSchema = variableSchema.extend({ ModifyIndex: z.number() });
 
@@ -55,7 +55,7 @@ export class NomadSecretStore implements SecretStore {
     // A request that is resent after a lost response conflicts with its own first attempt.
     const now = await this.read(path);
     if (!now || Object.entries(fields).some(([name, value]) => now.fields[name] !== value))
-      throw new SecretConflict(WITHOUT_VAULT, path);
+      throw new SecretConflict(NOMAD_STORE_SETTINGS, path);
   }
 
   /**
@@ -80,7 +80,7 @@ export class NomadSecretStore implements SecretStore {
    */
   private async explainDenial(path: string, operation: "read" | "write"): Promise<Error> {
     const { status } = await this.api.send("/v1/acl/token/self");
-    if (status !== 403 && status !== 404) return new SecretDenied(WITHOUT_VAULT, path, operation);
+    if (status !== 403 && status !== 404) return new SecretDenied(NOMAD_STORE_SETTINGS, path, operation);
     return new RejectedToken(
       "Nomad does not accept the token: it has expired, was replaced, or belongs to another cluster.\n" +
         "Fix: export the operator's token as NOMAD_TOKEN, or unset it to use the one in a local Terraform state",
@@ -95,7 +95,7 @@ function replacesValue(before: SecretFields, fields: SecretFields): boolean {
 function refuseOversized(path: string, items: SecretFields): void {
   const bytes = Buffer.byteLength(Object.entries(items).flat().join(""));
   if (bytes <= MAX_BYTES) return;
-  const location = secretLocation(WITHOUT_VAULT, path);
+  const location = secretLocation(NOMAD_STORE_SETTINGS, path);
   throw new ProblemError(
     "secret-too-large",
     { path: location, bytes },

@@ -1,6 +1,6 @@
 /** Lists, reads, creates and locks Nomad variables. */
 import { z } from "zod";
-import { json, type HttpResponse } from "../http";
+import { parseJsonBody, type HttpResponse } from "../http";
 import { NomadApi, type NomadEndpoint } from "./api";
 import { variableSchema } from "./schemas";
 
@@ -21,7 +21,12 @@ export class NomadVariables {
     const response = await this.send("GET", `/v1/vars?prefix=${folder === undefined ? "" : `${folder}/`}`);
     return z
       .array(z.object({ Path: z.string() }))
-      .parse(json(this.requireSuccess(response, `listing ${folder ?? "its variables"}`), "Nomad's list of variables"))
+      .parse(
+        parseJsonBody(
+          this.requireSuccess(response, `listing ${folder ?? "its variables"}`),
+          "Nomad's list of variables",
+        ),
+      )
       .map(({ Path }) => Path)
       .sort();
   }
@@ -29,7 +34,8 @@ export class NomadVariables {
   /** Returns a variable's items. @throws Error when the request fails or the variable does not exist */
   async read(path: string): Promise<VariableItems> {
     const response = await this.send("GET", `/v1/var/${path}`);
-    return variableSchema.parse(json(this.requireSuccess(response, `reading ${path}`), "Nomad's variable")).Items;
+    return variableSchema.parse(parseJsonBody(this.requireSuccess(response, `reading ${path}`), "Nomad's variable"))
+      .Items;
   }
 
   /** Reads several variables, and returns their items in the order of `paths`. */

@@ -4,9 +4,9 @@ import type { Environment } from "../../../environments/schema";
 import type { Variables } from "../../command/io";
 import { readBoolean, readVariable, refuseVariable } from "../client-variables";
 
-const UNIX = "unix://";
+const UNIX_SOCKET_SCHEME = "unix://";
 /** Vault CLI variables that are rejected, because they would reroute or alter requests. */
-const UNSUPPORTED_FOR_VAULT: readonly string[] = [
+const UNSUPPORTED_VAULT_VARIABLES: readonly string[] = [
   "VAULT_AGENT_ADDR",
   "VAULT_HTTP_PROXY",
   "VAULT_PROXY_ADDR",
@@ -37,8 +37,8 @@ export function resolveConsulRoute(env: Environment, variables: Variables): Cons
   }
   // Consul's CLI never falls back to HTTP once CONSUL_HTTP_SSL is true, whatever the address says.
   const scheme = readBoolean(variables, "CONSUL_HTTP_SSL") || given.startsWith("https://") ? "https" : "http";
-  if (given.startsWith(UNIX) && given !== UNIX)
-    return { addresses: [`${scheme}://localhost`], socketPath: given.slice(UNIX.length) };
+  if (given.startsWith(UNIX_SOCKET_SCHEME) && given !== UNIX_SOCKET_SCHEME)
+    return { addresses: [`${scheme}://localhost`], socketPath: given.slice(UNIX_SOCKET_SCHEME.length) };
   const rest = given.replace(/^https?:\/\//, "");
   if (!rest.includes("://") && URL.canParse(`${scheme}://${rest}`)) return { addresses: [`${scheme}://${rest}`] };
   throw new Error(
@@ -95,7 +95,8 @@ export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: 
  * written elsewhere.
  */
 export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, variables: Variables): string {
-  for (const name of UNSUPPORTED_FOR_VAULT) if (readVariable(variables, name)) refuseVariable(name, "is not supported");
+  for (const name of UNSUPPORTED_VAULT_VARIABLES)
+    if (readVariable(variables, name)) refuseVariable(name, "is not supported");
   if (readBoolean(variables, "VAULT_SRV_LOOKUP")) refuseVariable("VAULT_SRV_LOOKUP", "is not supported");
   const { address, operatorAddress = address, servers } = vault;
   const given = readVariable(variables, "VAULT_ADDR");

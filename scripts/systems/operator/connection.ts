@@ -3,11 +3,11 @@ import { Duration } from "../../../contracts/units";
 import { authorityOf } from "../../../environments/files";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { readClientSettings, readProductCa } from "../client-variables";
 import { MissingCredential, readCredentials, type Credentials } from "../credentials";
 import type { Variables } from "../../command/io";
-import { NOMAD_TOKENS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
+import { NOMAD_TOKEN_OUTPUTS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
 import { request, requireJson } from "../http";
 import { findMachine } from "../machines";
 import { operatorProbeHosts } from "./probe-hosts";
@@ -22,7 +22,7 @@ import {
   resolveNomadAddresses,
   resolveVaultAddress,
 } from "./addresses";
-import { localOutput } from "./local-state";
+import { readLocalStackOutput } from "./local-state";
 
 /** Short, because a worker serves its state from memory, and an unreachable one must not delay the others. */
 const STATE_TIMEOUT = Duration.seconds(3);
@@ -49,7 +49,7 @@ export function connectAsOperator(
     }),
     consul: ((who) => {
       const { consulToken, consulCa: ca, consulClient } = readCredentials(variables, readFile);
-      const token = consulToken ?? localOutput(env, "cutover", "operator-consul-token");
+      const token = consulToken ?? readLocalStackOutput(env, "cutover", "operator-consul-token");
       if (!token && who !== "anybody")
         throw new MissingCredential(
           `CONSUL_HTTP_TOKEN is not set; use the cutover operator's: export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", and CONSUL_CACERT (PEM file) if Consul's certificate is from a private CA`,
@@ -101,8 +101,8 @@ function output({ name }: Environment, stack: string, of: string): string {
 }
 
 function nomadToken(env: Environment, role: NomadRole, variables: Variables): string {
-  const { stack, output: name } = NOMAD_TOKENS[role];
-  const token = variables.NOMAD_TOKEN?.trim() || localOutput(env, stack, name);
+  const { stack, output: name } = NOMAD_TOKEN_OUTPUTS[role];
+  const token = variables.NOMAD_TOKEN?.trim() || readLocalStackOutput(env, stack, name);
   if (token) return token;
   throw new MissingCredential(
     `NOMAD_TOKEN is not set; the ${role.replace("-", " ")}'s suffices: export NOMAD_TOKEN="$(${output(env, stack, name)})"`,
@@ -115,11 +115,13 @@ function nomadToken(env: Environment, role: NomadRole, variables: Variables): st
  */
 function readNomadCa(env: Environment, variables: Variables, readFile: (path: string) => string): string {
   const ca =
-    authorityOf(env) ?? readProductCa("NOMAD", variables, readFile) ?? localOutput(env, "foundation", "nomad-ca");
+    authorityOf(env) ??
+    readProductCa("NOMAD", variables, readFile) ??
+    readLocalStackOutput(env, "foundation", "nomad-ca");
   if (ca) return ca;
   throw new MissingCredential(
     `Nomad's CA certificate was not found: ` +
-      `write ${env.nomad.authorityFile} with ${gvfxFor(env.name)} authority, ` +
+      `write ${env.nomad.authorityFile} with ${gvfxInvocation(env.name)} authority, ` +
       `or set NOMAD_CACERT to a file that contains it (${output(env, "foundation", "nomad-ca")})`,
   );
 }

@@ -1,12 +1,12 @@
 /** Suggested commands for a real environment. */
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
-import { evaluationCommand, stopCommand } from "../nomad/dead-allocations";
+import { gvfxInvocation } from "../../command/invocation";
+import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
 import type { CommandHints } from "../connection";
 
 export function operatorHints(env: Environment): CommandHints {
-  const gvfx = gvfxFor(env.name);
+  const gvfx = gvfxInvocation(env.name);
   const { namespace, configDir } = env.nomad;
   const on = (name: string, command: string): string => {
     const node = env.nodes.find((one) => one.name === name);
@@ -24,8 +24,8 @@ export function operatorHints(env: Environment): CommandHints {
     job: (id) => `${gvfx} why ${id}`,
     log: (job) => `${gvfx} logs ${job}`,
     allocation: (_job, id) => `nomad alloc logs -stderr -namespace ${namespace} ${id.slice(0, 8)}`,
-    evaluation: (job) => evaluationCommand(namespace, job),
-    reschedule: (allocation) => stopCommand(namespace, allocation),
+    evaluation: (job) => jobEvalCommand(namespace, job),
+    reschedule: (allocation) => allocStopCommand(namespace, allocation),
     machine: (name, unit = "nomad") => on(name, `sudo journalctl --unit ${unit} --lines 100`),
     consul: () => `${gvfx} doctor`,
     vault: `${gvfx} doctor`,

@@ -10,7 +10,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
-import { gvfxFor } from "../../command/invocation";
+import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 
 type StackId = (typeof STACK_IDS)[number];
@@ -21,9 +21,9 @@ export interface FormerState {
 }
 
 /** Suffix added to a state file's name after it has been uploaded to its workspace. */
-export const MOVED = ".moved";
+export const MOVED_STATE_SUFFIX = ".moved";
 
-const localSchema = z.object({ type: z.literal("local"), config: z.object({ path: z.string() }) });
+const localBackendSchema = z.object({ type: z.literal("local"), config: z.object({ path: z.string() }) });
 const emptyStateSchema = z.object({
   resources: z.array(z.unknown()).length(0),
   outputs: z.object({}).strict().optional(),
@@ -33,9 +33,9 @@ const emptyStateSchema = z.object({
  * Returns the folders that may hold a stack's old local state: that of the last initialized backend, and this
  * repository's default.
  */
-function foldersOf(env: Environment, stack: string): string[] {
+function formerStateFolders(env: Environment, stack: string): string[] {
   const outdir = outputFolder(env.name);
-  const { data } = localSchema.safeParse(rememberedBackend(outdir, stack));
+  const { data } = localBackendSchema.safeParse(rememberedBackend(outdir, stack));
   const remembered = data && relative("", dirname(resolve(outdir, "stacks", stack, data.config.path)));
   return [...new Set([...(remembered === undefined ? [] : [remembered]), join(".gvfx", "state", env.name)])];
 }
@@ -43,7 +43,7 @@ function foldersOf(env: Environment, stack: string): string[] {
 /** Returns each stack's non-empty local state file, if it has one. @param folder an additional folder to search */
 export function findFormerStates(env: Environment, folder?: string): FormerState[] {
   return STACK_IDS.flatMap((stack) => {
-    const files = [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)].map((at) =>
+    const files = [...(folder === undefined ? [] : [folder]), ...formerStateFolders(env, stack)].map((at) =>
       join(at, `${stack}.tfstate`),
     );
     const file = files.find(
@@ -59,7 +59,7 @@ export function findFormerStates(env: Environment, folder?: string): FormerState
  */
 export function findLeftoverStateFiles(env: Environment, folder?: string): string[] {
   const copies = STACK_IDS.flatMap((stack) =>
-    [...(folder === undefined ? [] : [folder]), ...foldersOf(env, stack)]
+    [...(folder === undefined ? [] : [folder]), ...formerStateFolders(env, stack)]
       .filter((at) => existsSync(at))
       .flatMap((at) =>
         readdirSync(at)
@@ -87,6 +87,6 @@ export function requireExistingState(env: Environment, stack?: string): void {
     { files },
     `"${env.name}" keeps its states in HCP Terraform, and ${files.join(", ")} ${files.length === 1 ? "is" : "are"} still here.\n` +
       `A workspace that starts empty would create everything a second time, so nothing was done.\n` +
-      `Fix: ${gvfxFor(env.name)} hcp move-state`,
+      `Fix: ${gvfxInvocation(env.name)} hcp move-state`,
   );
 }

@@ -36,7 +36,7 @@ interface Manifest {
 }
 
 /** Reads what a synth wrote to `outdir`. */
-export function readSynthesized(outdir: string): Record<string, SynthesizedStack> {
+export function readSynthesizedStacks(outdir: string): Record<string, SynthesizedStack> {
   const { stacks } = readJson<Manifest>(join(outdir, "manifest.json"));
   return Object.fromEntries(
     Object.entries(stacks).map(([id, { dependencies, synthesizedStackPath }]) => [

@@ -4,7 +4,7 @@ import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { formatFailedDeployment, findFailedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
 import { commandHints, stackVariables } from "../connect";
-import { stackOutputs } from "../lab/credentials";
+import { readStackOutputs } from "../lab/credentials";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
 
@@ -20,7 +20,7 @@ export function connectAsDeployer(env: Environment, stack: string): NomadApi | u
 }
 
 function findNomadCa(env: Environment): string | undefined {
-  const output = env.backend.kind === "local" ? stackOutputs(env, "foundation")?.["nomad-ca"]?.value : undefined;
+  const output = env.backend.kind === "local" ? readStackOutputs(env, "foundation")?.["nomad-ca"]?.value : undefined;
   if (typeof output === "string") return output;
   const file = [env.nomad.authorityFile, process.env.NOMAD_CACERT].find((path) => path && existsSync(path));
   return file && readText(file);

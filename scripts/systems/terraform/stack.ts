@@ -15,12 +15,12 @@ export type RunTerraform = (args: readonly string[], accept: readonly number[]) 
  * Arguments of `terraform init`. "-upgrade" is needed because the lock file may hold an earlier release's provider
  * versions; the stack pins exact ones.
  */
-export const INIT = ["init", "-input=false", "-no-color", "-upgrade"] as const;
+export const INIT_ARGUMENTS = ["init", "-input=false", "-no-color", "-upgrade"] as const;
 /**
  * Arguments of `terraform plan`. It takes no state lock, because a plan changes nothing and must not block a deploy.
  */
-export const PLAN = ["plan", "-detailed-exitcode", "-input=false", "-no-color", "-lock=false"] as const;
-export const APPLY = ["apply", "-auto-approve", "-input=false", "-no-color"] as const;
+export const PLAN_ARGUMENTS = ["plan", "-detailed-exitcode", "-input=false", "-no-color", "-lock=false"] as const;
+export const APPLY_ARGUMENTS = ["apply", "-auto-approve", "-input=false", "-no-color"] as const;
 
 export interface ApplyOptions {
   /** Addresses of resources that are destroyed and recreated, as if they were tainted. @default none */
@@ -35,7 +35,7 @@ export function applyArguments({ replace = [], targets = [] }: ApplyOptions): st
 }
 
 /** Exit status of `terraform plan -detailed-exitcode` when there are changes. */
-export const CHANGES = 2;
+export const PLAN_HAS_CHANGES_STATUS = 2;
 
 /**
  * Calls `init` if the executable, providers or backend have changed since the last time. The executable matters because
@@ -47,14 +47,14 @@ export async function ensureInitialized(folder: string, init: () => Promise<unkn
   const wanted = createHash("sha256")
     .update(JSON.stringify([terraformBinary(), terraform]))
     .digest("hex");
-  const marker = markerIn(folder);
+  const marker = initMarkerPath(folder);
   if (existsSync(marker) && readFileSync(marker, "utf8") === wanted) return;
   await init();
   mkdirSync(dirname(marker), { recursive: true });
   writeFileSync(marker, wanted);
 }
 
-function markerIn(folder: string): string {
+function initMarkerPath(folder: string): string {
   return join(folder, ".terraform", "initialized");
 }
 
@@ -75,8 +75,8 @@ export async function savePlan(
   rmSync(path, { force: true });
   // Create the file with mode 0600 before Terraform writes to it, so that it is never readable by others.
   writeFileSync(path, "", { mode: 0o600 });
-  const { status } = await terraform([...PLAN, ...options, `-out=${path}`], [0, CHANGES]);
+  const { status } = await terraform([...PLAN_ARGUMENTS, ...options, `-out=${path}`], [0, PLAN_HAS_CHANGES_STATUS]);
   chmodSync(path, 0o600);
-  if (status !== CHANGES) return undefined;
+  if (status !== PLAN_HAS_CHANGES_STATUS) return undefined;
   return JSON.parse((await terraform(["show", "-json", path], [0])).output) as unknown;
 }

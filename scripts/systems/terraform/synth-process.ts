@@ -1,8 +1,8 @@
 /** Synthesizes in a child process, so that this one keeps renewing its locks: a synth does not yield for many seconds. */
 import { join } from "node:path";
-import { selectorOf } from "../../../environments/load";
+import { environmentSelector } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
-import { SOURCES } from "../../../environments/place";
+import { SOURCE_ROOT } from "../../../environments/source-root";
 import { run, RunFailed } from "../run";
 
 /**
@@ -12,8 +12,8 @@ import { run, RunFailed } from "../run";
  */
 export async function synthesizeInChild(name: string): Promise<void> {
   try {
-    await run(process.execPath, [join(SOURCES, "scripts", "synth.cjs")], {
-      env: { GVFX_ENV: selectorOf(name), CDKTF_OUTDIR: outputFolder(name) },
+    await run(process.execPath, [join(SOURCE_ROOT, "scripts", "synth.cjs")], {
+      env: { GVFX_ENV: environmentSelector(name), CDKTF_OUTDIR: outputFolder(name) },
     });
   } catch (error) {
     const message = error instanceof RunFailed && error.transcript.trim();

@@ -9,16 +9,25 @@ import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { terraformBinary } from "./binary";
 import { requireExistingState } from "./former-states";
-import { reportRunWaits } from "./run-waits";
+import { reportRunWaits } from "./hcp-run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
 import { Interrupted } from "../../command/errors";
-import { gvfxFor } from "../../command/invocation";
-import { proxyExceptions } from "../proxy";
+import { gvfxInvocation } from "../../command/invocation";
+import { noProxyVariables } from "../proxy";
 import { run, type RunResult, type RunOptions } from "../run";
-import { readSynthesized } from "./manifest";
+import { readSynthesizedStacks } from "./manifest";
 import { explainApplyError } from "./nomad";
-import { APPLY, CHANGES, applyArguments, INIT, ensureInitialized, PLAN, savePlan, type ApplyOptions } from "./stack";
-import { synthesizeCached } from "./synthesized";
+import {
+  APPLY_ARGUMENTS,
+  PLAN_HAS_CHANGES_STATUS,
+  applyArguments,
+  INIT_ARGUMENTS,
+  ensureInitialized,
+  PLAN_ARGUMENTS,
+  savePlan,
+  type ApplyOptions,
+} from "./stack";
+import { synthesizeCached } from "./synth-cache";
 import { stackVariables } from "../connect";
 
 export type StackId = (typeof STACK_IDS)[number];
@@ -26,7 +35,7 @@ export type StackId = (typeof STACK_IDS)[number];
 export type AnyStackId = StackId | "lab";
 
 /** Waits for the state lock, which an interrupted run holds until its providers have stopped. */
-const LOCK_WAIT = "-lock-timeout=3m";
+const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
 
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
 
@@ -41,7 +50,7 @@ export class Terraform {
   readonly gvfx: string;
 
   constructor(private readonly env: Environment) {
-    this.gvfx = gvfxFor(env.name);
+    this.gvfx = gvfxInvocation(env.name);
   }
 
   folder(stack: AnyStackId): string {
@@ -60,7 +69,9 @@ export class Terraform {
 
   /** Addresses of the synthesized resources whose construct path matches. */
   addresses(stack: AnyStackId, path: RegExp): readonly string[] {
-    const resources = Object.entries(readSynthesized(outputFolder(this.env.name))[stack].terraform.resource ?? {});
+    const resources = Object.entries(
+      readSynthesizedStacks(outputFolder(this.env.name))[stack].terraform.resource ?? {},
+    );
     return resources
       .flatMap(([type, blocks]) =>
         Object.entries(blocks).flatMap(([name, block]) =>
@@ -82,7 +93,7 @@ export class Terraform {
     // Clear any plan refusal: the state may have been restored since the last synth.
     setPlanRefusal(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
-    await ensureInitialized(this.folder(stack), () => this.terraform(stack, INIT, { logAs: "init" }));
+    await ensureInitialized(this.folder(stack), () => this.terraform(stack, INIT_ARGUMENTS, { logAs: "init" }));
   }
 
   /** Runs a read-only command. Its output is not logged: it may hold secrets. */
@@ -93,7 +104,9 @@ export class Terraform {
 
   /** Whether a deploy would change anything. */
   async hasChanges(stack: AnyStackId): Promise<boolean> {
-    return (await this.runReadOnly(stack, PLAN, [0, CHANGES])).status === CHANGES;
+    return (
+      (await this.runReadOnly(stack, PLAN_ARGUMENTS, [0, PLAN_HAS_CHANGES_STATUS])).status === PLAN_HAS_CHANGES_STATUS
+    );
   }
 
   /**
@@ -120,7 +133,7 @@ export class Terraform {
   /** Applies a saved plan. Terraform refuses it when the state has changed since. */
   async applyPlan(stack: AnyStackId, file: string, options: Pick<RunOptions, "onLine" | "signal"> = {}): Promise<void> {
     await this.init(stack);
-    await this.change(stack, ["apply", "-input=false", "-no-color", LOCK_WAIT, resolve(file)], options);
+    await this.change(stack, ["apply", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG, resolve(file)], options);
   }
 
   /** Applies without a plan review, for commands that know what they change. */
@@ -128,7 +141,7 @@ export class Terraform {
     await this.init(stack);
     // Let the apply finish despite an interrupt: stopping could leave a replaced resource destroyed but not yet
     // recreated.
-    await this.change(stack, [...APPLY, LOCK_WAIT, ...applyArguments(options)], {
+    await this.change(stack, [...APPLY_ARGUMENTS, LOCK_TIMEOUT_FLAG, ...applyArguments(options)], {
       onLine: options.onLine,
       finish: true,
     });
@@ -137,13 +150,13 @@ export class Terraform {
   /** Keeps a resource whose creation failed, instead of replacing it. */
   async untaint(stack: AnyStackId, address: string): Promise<void> {
     await this.init(stack);
-    await this.change(stack, ["untaint", "-no-color", LOCK_WAIT, address], { finish: true });
+    await this.change(stack, ["untaint", "-no-color", LOCK_TIMEOUT_FLAG, address], { finish: true });
   }
 
   async destroy(stack: AnyStackId, onLine?: (line: string) => void): Promise<void> {
     // An empty state is harmless here, and expected when a destroy is repeated.
     await this.prepare(stack);
-    await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_WAIT], { onLine });
+    await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG], { onLine });
   }
 
   /** Returns the resource addresses in a stack's state; empty before the first deploy. */
@@ -213,7 +226,7 @@ export class Terraform {
       ...others,
       onLine: lines,
       cwd: this.folder(stack),
-      env: { ...proxyExceptions(), ...stackVariables(this.env, stack) },
+      env: { ...noProxyVariables(), ...stackVariables(this.env, stack) },
       ...(logAs ? { log: join(logs, `${stack}-${logAs}.log`) } : {}),
     });
   }

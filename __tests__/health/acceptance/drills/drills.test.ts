@@ -2,9 +2,9 @@
 import { expectTranscript, WITHOUT_CONSUL } from "../../../command/transcript";
 import { loadEnvironment } from "../../../../environments/load";
 import { acceptanceDrillCommands } from "../../../../scripts/drill/acceptance/command";
-import { dataPlane } from "../../../../scripts/drill/acceptance/data-plane";
-import { failover, type DrillOutcome } from "../../../../scripts/drill/acceptance/failover";
-import { inference } from "../../../../scripts/drill/acceptance/inference";
+import { runDataPlaneDrill } from "../../../../scripts/drill/acceptance/data-plane";
+import { runFailoverDrill, type DrillOutcome } from "../../../../scripts/drill/acceptance/failover";
+import { runInferenceDrill } from "../../../../scripts/drill/acceptance/inference";
 import { JOBS } from "../../../../contracts/services";
 import { saidBy } from "../said";
 import { FakeWorld } from "./fake-world";
@@ -30,7 +30,7 @@ async function scene(title: string, name: string): Promise<void> {
 
 describe("failover", () => {
   test("drains the spare node, then the worker's; everything moves to the other node and returns, and users notice nothing", async () => {
-    const outcome = await failover(world, silent, never);
+    const outcome = await runFailoverDrill(world, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.checks.map(({ id }) => id)).toEqual([
       "drained",
@@ -44,24 +44,26 @@ describe("failover", () => {
     expect([...world.closed]).toEqual([]);
     expect(outcome.lanes[0].stretches.map(({ what }) => what)).toEqual(["server-2 drained", "server-1 drained"]);
     // The data plane stayed where its data is.
-    expect((await world.copies()).filter(({ job }) => job === JOBS.convex).map(({ node }) => node)).toEqual([
-      "server-1",
-    ]);
+    expect((await world.healthyAllocations()).filter(({ job }) => job === JOBS.convex).map(({ node }) => node)).toEqual(
+      ["server-1"],
+    );
   });
 
   test("planted: a replica that does not move, a refused request, a long worker outage", async () => {
     world.planted.stays = JOBS.frontend;
-    expect(wrong(await failover(world, silent, never))).toMatchObject({
+    expect(wrong(await runFailoverDrill(world, silent, never))).toMatchObject({
       drained: expect.stringMatching(`${JOBS.frontend}.*server-2`),
     });
     world = new FakeWorld();
     world.planted.fails = true;
-    expect(wrong(await failover(world, silent, never))).toEqual({
+    expect(wrong(await runFailoverDrill(world, silent, never))).toEqual({
       served: expect.stringContaining("API by server-1: answered 503"),
     });
     world = new FakeWorld();
     world.planted.gapMs = 9_000;
-    expect(wrong(await failover(world, silent, never))).toEqual({ gap: expect.stringMatching(/9000 ms.*6000 ms/) });
+    expect(wrong(await runFailoverDrill(world, silent, never))).toEqual({
+      gap: expect.stringMatching(/9000 ms.*6000 ms/),
+    });
   });
 
   test("does not start while something is unhealthy", async () => {
@@ -71,20 +73,20 @@ describe("failover", () => {
     // A gateway that is still recovering from a node loss.
     world = new FakeWorld();
     Object.assign(world.targets[1], { ask: () => Promise.reject(new Error("socket hang up")) });
-    expect(wrong(await failover(world, silent, never))).toEqual({ before: "API by server-2: socket hang up" });
+    expect(wrong(await runFailoverDrill(world, silent, never))).toEqual({ before: "API by server-2: socket hang up" });
     expect([world.said, [...world.closed]]).toEqual([[], []]);
   });
 
   test("planted: an interrupt midway leaves no node ineligible", async () => {
     const stop = new AbortController();
-    await expect(failover(world, () => stop.abort(), stop.signal)).rejects.toThrow();
+    await expect(runFailoverDrill(world, () => stop.abort(), stop.signal)).rejects.toThrow();
     expect([[...world.closed], world.said]).toEqual([[], ["opened server-1", "opened server-2"]]);
   });
 });
 
 describe("data-plane", () => {
   test("each job restarts once, reads and writes continue, no acknowledged write is lost, and the drill's files are removed", async () => {
-    const outcome = await dataPlane(world, "artefact", silent, never);
+    const outcome = await runDataPlaneDrill(world, "artefact", silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(world.said).toEqual([JOBS.postgres, JOBS.objectstore, JOBS.convex].map((job) => `restarted ${job}`));
     expect(outcome.figures.find(({ title }) => title === "writes acknowledged")!.value).toBeGreaterThan(50);
@@ -93,7 +95,7 @@ describe("data-plane", () => {
   });
 
   test("declares a downtime around each restart", async () => {
-    await dataPlane(world, "artefact", silent, never, {
+    await runDataPlaneDrill(world, "artefact", silent, never, {
       beginDowntime: async () => void world.said.push("begin"),
       endDowntime: async () => void world.said.push("end"),
     });
@@ -104,21 +106,21 @@ describe("data-plane", () => {
 
   test("planted: an acknowledged write that is lost is found and named", async () => {
     world.planted.loses = true;
-    expect(wrong(await dataPlane(world, "artefact", silent, never))).toEqual({
+    expect(wrong(await runDataPlaneDrill(world, "artefact", silent, never))).toEqual({
       acknowledged: expect.stringMatching(/^3 of \d+: file-\d+/),
     });
   });
 
   test("planted: a job that does not recover fails after its timeout", async () => {
     world.planted.neverBack = true;
-    await expect(dataPlane(world, "artefact", silent, never)).rejects.toThrow("Convex answered 503");
+    await expect(runDataPlaneDrill(world, "artefact", silent, never)).rejects.toThrow("Convex answered 503");
     expect(world.time).toBeGreaterThan(120_000);
   });
 });
 
 describe("inference", () => {
   test("the lost node's training fails visibly, the other finishes, inference continues, and the replica returns", async () => {
-    const outcome = await inference(world, silent, never);
+    const outcome = await runInferenceDrill(world, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.figures).toEqual([expect.objectContaining({ unit: "ms", atMost: 10_000 })]);
     expect([...world.dead]).toEqual([]);
@@ -133,7 +135,7 @@ describe("inference", () => {
     world = new FakeWorld();
     await world.drain("server-2");
     world.time += 5_000;
-    expect(wrong(await inference(world, silent, never))).toEqual({
+    expect(wrong(await runInferenceDrill(world, silent, never))).toEqual({
       before: expect.stringContaining("server-1, server-1"),
     });
   });

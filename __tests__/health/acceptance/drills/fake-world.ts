@@ -3,15 +3,15 @@
  * replicas runs, and a worker writes a row every second.
  */
 import { JOBS } from "../../../../contracts/services";
-import type { InferenceWorld } from "../../../../scripts/drill/acceptance/inference";
-import type { Copy, Files } from "../../../../scripts/drill/acceptance/world";
-import type { Target } from "../../../../scripts/drill/acceptance/watch";
+import type { InferenceDrillCluster } from "../../../../scripts/drill/acceptance/inference";
+import type { HealthyAllocation, FileStore } from "../../../../scripts/drill/acceptance/cluster";
+import type { ProbeTarget } from "../../../../scripts/drill/acceptance/availability-probes";
 
 const MOVING = [JOBS.api, JOBS.frontend, JOBS.rlService];
 /** Time from the loss of a replica until it runs elsewhere. */
 const PLACED_AFTER_MS = 2_000;
 
-export class FakeWorld implements InferenceWorld {
+export class FakeWorld implements InferenceDrillCluster {
   readonly appNodes = ["server-1", "server-2"];
   readonly dataNode = "server-1";
   time = 0;
@@ -20,7 +20,7 @@ export class FakeWorld implements InferenceWorld {
   readonly said: string[] = [];
   worker: string | undefined = "server-2";
   private serial = 0;
-  private list: (Copy & { from: number })[] = [];
+  private list: (HealthyAllocation & { from: number })[] = [];
   private readonly later: { at: number; act: () => void }[] = [];
   readonly content = new Map<string, string>();
   /** Time until which Postgres, MinIO or Convex is down. */
@@ -49,7 +49,7 @@ export class FakeWorld implements InferenceWorld {
     this.list.push({ id: `${job}-${(this.serial += 1)}`, job, node, from });
   }
 
-  readonly targets: readonly Target[] = ["server-1", "server-2"].map((node) => ({
+  readonly targets: readonly ProbeTarget[] = ["server-1", "server-2"].map((node) => ({
     label: `API by ${node}`,
     // A request needs a running replica. There is none while all move at once.
     ask: () =>
@@ -59,7 +59,8 @@ export class FakeWorld implements InferenceWorld {
         : Promise.resolve(),
   }));
 
-  copies = () => Promise.resolve(this.list.filter(({ from, node }) => from <= this.time && !this.dead.has(node)));
+  healthyAllocations = () =>
+    Promise.resolve(this.list.filter(({ from, node }) => from <= this.time && !this.dead.has(node)));
   workerNode = () => Promise.resolve(this.worker);
   private move(id: string): void {
     const copy = this.list.find((it) => it.id === id)!;
@@ -79,8 +80,8 @@ export class FakeWorld implements InferenceWorld {
     this.said.push(`opened ${node}`);
     return Promise.resolve();
   };
-  stopCopy = (id: string) => Promise.resolve(this.move(id));
-  restartCopy = (id: string) => {
+  stopAllocation = (id: string) => Promise.resolve(this.move(id));
+  restartAllocation = (id: string) => {
     this.said.push(`restarted ${id.replace(/-\d+$/, "")}`);
     this.awayUntil = this.planted.neverBack ? Infinity : this.time + 3_000;
     if (this.planted.loses) this.content.delete([...this.content.keys()].at(-1)!);
@@ -88,7 +89,7 @@ export class FakeWorld implements InferenceWorld {
   };
   longestIngestionGap = () => Promise.resolve(this.planted.gapMs ?? 1_500);
 
-  readonly files: Files = {
+  readonly files: FileStore = {
     store: (content) => {
       if (this.time < this.awayUntil) return Promise.reject(new Error("Convex answered 503"));
       const id = `file-${(this.serial += 1)}`;

@@ -1,7 +1,7 @@
-import { laneOf, longestOutage, type Watched } from "../../../../scripts/drill/acceptance/watch";
+import { probeLane, longestOutage, type ProbeHistory } from "../../../../scripts/drill/acceptance/availability-probes";
 
 /** One sample a second that takes 100 ms: "+" answered, "-" failed. */
-const watched = (marks: string): Watched => ({
+const watched = (marks: string): ProbeHistory => ({
   label: "API",
   samples: [...marks].map((mark, index) => ({
     at: index * 1_000,
@@ -22,7 +22,7 @@ test.each<[string, number]>([
 ])("longest time without an answer of %p is %d ms", (marks, ms) => expect(longestOutage(watched(marks))).toBe(ms));
 
 test("a bar for each run of answers and of failures, with what failed", () => {
-  expect(laneOf(watched("++--+"))).toEqual({
+  expect(probeLane(watched("++--+"))).toEqual({
     label: "API",
     stretches: [
       { from: 0, to: 1_100, kind: "good", what: "answered" },

@@ -1,28 +1,28 @@
 /** Request handler of the API double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import { API_WRITES } from "../../../../contracts/http-writes";
-import { FaultyAnswers } from "../faults";
-import { Refusal, Router, type Api, type Call, type Reply } from "./router";
+import { FaultInjector } from "../faults";
+import { HttpError, Router, type ApiContext, type RouteRequest, type Reply } from "./router";
 import { labRoutes } from "./routes/lab";
 import { learningRoutes } from "./routes/learning";
 import { marketRoutes } from "./routes/market";
 import { operationsRoutes } from "./routes/operations";
 import { tradingRoutes } from "./routes/trading";
 
-const METHODS = "GET,POST,PUT,PATCH,DELETE,OPTIONS";
+const CORS_ALLOWED_METHODS = "GET,POST,PUT,PATCH,DELETE,OPTIONS";
 
 export class ApiDouble {
   private readonly router = new Router(labRoutes, operationsRoutes, marketRoutes, tradingRoutes, learningRoutes);
-  private readonly faults: FaultyAnswers;
+  private readonly faults: FaultInjector;
   /** Number of responses by HTTP status, for /metrics. */
-  private readonly answers = new Map<number, number>();
+  private readonly responseCounts = new Map<number, number>();
 
-  constructor(private readonly api: Api) {
-    this.faults = new FaultyAnswers(api.settings.fault, "/health");
+  constructor(private readonly api: ApiContext) {
+    this.faults = new FaultInjector(api.settings.fault, "/health");
   }
 
-  async answer(request: Request): Promise<Response> {
+  async handle(request: Request): Promise<Response> {
     const response = await this.respond(request);
-    this.answers.set(response.status, (this.answers.get(response.status) ?? 0) + 1);
+    this.responseCounts.set(response.status, (this.responseCounts.get(response.status) ?? 0) + 1);
     return response;
   }
 
@@ -35,49 +35,52 @@ export class ApiDouble {
         status: 204,
         headers: {
           ...this.headers(),
-          "access-control-allow-methods": METHODS,
+          "access-control-allow-methods": CORS_ALLOWED_METHODS,
           "access-control-allow-headers": "Content-Type,Authorization",
         },
       });
-    const failed = this.faults.status(path, api.uptimeMs());
+    const faultStatus = this.faults.injectedStatus(path, api.uptimeMs());
     // Count the request even if an injected fault fails it.
     if (path !== "/lab/echo")
       await api.received.add(request.method, path, request.headers.get("x-request-id"), api.now());
-    if (failed)
-      return this.json({ error: `the double of the api fails on purpose (LAB_FAULT=${api.settings.fault})` }, failed);
+    if (faultStatus)
+      return this.json(
+        { error: `the double of the api fails on purpose (LAB_FAULT=${api.settings.fault})` },
+        faultStatus,
+      );
     if (path === "/metrics" && request.method === "GET")
       return new Response(this.metrics(), {
         headers: { ...this.headers(), "content-type": "text/plain; version=0.0.4; charset=utf-8" },
       });
-    if (path !== "/health" && !path.startsWith("/health/") && !this.authorized(request))
+    if (path !== "/health" && !path.startsWith("/health/") && !this.isAuthorized(request))
       return this.json({ error: "Unauthorized" }, 401);
     const found = this.router.find(request.method, path);
-    if (!found) return this.missing(request.method, path);
+    if (!found) return this.unknownRouteResponse(request.method, path);
     try {
       const reply: Reply = await found.handler({
         api,
         params: found.params,
         query: url.searchParams,
-        body: () => bodyOf(request),
+        body: () => parseJsonBody(request),
         headers: request.headers,
-      } satisfies Call);
+      } satisfies RouteRequest);
       return this.json(reply.body, reply.status);
     } catch (error) {
-      if (error instanceof Refusal) return this.json(error.body, error.status);
+      if (error instanceof HttpError) return this.json(error.body, error.status);
       const message = error instanceof Error ? error.message : "Unknown error";
       api.log(`${request.method} ${path}: ${message}`);
       return this.json({ error: message }, 500);
     }
   }
 
-  private authorized(request: Request): boolean {
+  private isAuthorized(request: Request): boolean {
     const { apiToken } = this.api.settings;
     if (!apiToken) return true;
     const [scheme, value] = (request.headers.get("authorization") ?? "").split(" ");
     return scheme.toLowerCase() === "bearer" && value === apiToken;
   }
 
-  private missing(method: string, path: string): Response {
+  private unknownRouteResponse(method: string, path: string): Response {
     const known = API_WRITES.some(
       (write) => write.method === method && new RegExp(`^${write.path.replaceAll(/:[A-Za-z]+/g, "[^/]+")}$`).test(path),
     );
@@ -102,7 +105,7 @@ export class ApiDouble {
   private metrics(): string {
     const { settings } = this.api;
     const name = `${settings.metricsPrefix}double_api_answers_total`;
-    const lines = [...this.answers].map(([status, count]) => `${name}{status="${status}"} ${count}`);
+    const lines = [...this.responseCounts].map(([status, count]) => `${name}{status="${status}"} ${count}`);
     return [
       `${settings.metricsPrefix}up 1`,
       `# HELP ${name} Answers of the double of the api.`,
@@ -113,12 +116,12 @@ export class ApiDouble {
   }
 }
 
-async function bodyOf(request: Request): Promise<unknown> {
+async function parseJsonBody(request: Request): Promise<unknown> {
   const text = await request.text();
   if (text === "") return undefined;
   try {
     return JSON.parse(text);
   } catch {
-    throw new Refusal(400, { error: "Invalid request", details: ["the body is no JSON"] });
+    throw new HttpError(400, { error: "Invalid request", details: ["the body is no JSON"] });
   }
 }

@@ -1,24 +1,24 @@
 /** HTTP router with the app's route syntax: `:name` matches one path segment. */
-import type { Bingx } from "../bingx";
+import type { BingxClient } from "../bingx";
 import type { BackendSettings } from "../settings";
 import type { Store } from "../store";
-import type { Received } from "./received";
+import type { RequestTracker } from "./request-tracker";
 
 /** Settings and clients shared by all route handlers of a process. */
-export interface Api {
+export interface ApiContext {
   readonly settings: BackendSettings;
   readonly instance: string;
   readonly store: Store;
-  readonly bingx: Bingx;
-  readonly received: Received;
+  readonly bingx: BingxClient;
+  readonly received: RequestTracker;
   readonly now: () => number;
   readonly uptimeMs: () => number;
   readonly fetcher: typeof fetch;
   readonly log: (message: string) => void;
 }
 
-export interface Call {
-  readonly api: Api;
+export interface RouteRequest {
+  readonly api: ApiContext;
   readonly params: Readonly<Record<string, string>>;
   readonly query: URLSearchParams;
   /** Returns the parsed JSON body, or undefined if it is empty. @throws HttpError if the body is not JSON */
@@ -31,11 +31,11 @@ export interface Reply {
   readonly body: unknown;
 }
 
-export type Handler = (call: Call) => Promise<Reply> | Reply;
+export type Handler = (call: RouteRequest) => Promise<Reply> | Reply;
 export type Routes = Readonly<Record<`${"GET" | "POST" | "PUT" | "PATCH" | "DELETE"} ${string}`, Handler>>;
 
 /** Thrown by a handler to respond with an error status and a JSON body. */
-export class Refusal extends Error {
+export class HttpError extends Error {
   constructor(
     readonly status: number,
     readonly body: object,
@@ -44,7 +44,8 @@ export class Refusal extends Error {
   }
 }
 
-export const invalid = (details: string): Refusal => new Refusal(400, { error: "Invalid request", details: [details] });
+export const invalidRequestError = (details: string): HttpError =>
+  new HttpError(400, { error: "Invalid request", details: [details] });
 
 export class Router {
   private readonly routes: readonly {
@@ -57,7 +58,7 @@ export class Router {
     this.routes = tables.flatMap((table) =>
       Object.entries(table).map(([key, handler]) => {
         const [method, path] = key.split(" ");
-        return { method, segments: segmentsOf(path), handler };
+        return { method, segments: splitPath(path), handler };
       }),
     );
   }
@@ -67,38 +68,40 @@ export class Router {
     method: string,
     path: string,
   ): { readonly handler: Handler; readonly params: Readonly<Record<string, string>> } | undefined {
-    const asked = segmentsOf(path);
-    const fitting = this.routes.filter(
+    const requestSegments = splitPath(path);
+    const matchingRoutes = this.routes.filter(
       (route) =>
         route.method === method &&
-        route.segments.length === asked.length &&
-        route.segments.every((segment, i) => segment.startsWith(":") || segment === asked[i]),
+        route.segments.length === requestSegments.length &&
+        route.segments.every((segment, i) => segment.startsWith(":") || segment === requestSegments[i]),
     );
-    const [route] = fitting.sort((a, b) => variables(a.segments) - variables(b.segments));
+    const [route] = matchingRoutes.sort((a, b) => countPathParameters(a.segments) - countPathParameters(b.segments));
     if (!route) return undefined;
     return {
       handler: route.handler,
       params: Object.fromEntries(
         route.segments.flatMap((segment, i) =>
-          segment.startsWith(":") ? [[segment.slice(1), decodeURIComponent(asked[i])]] : [],
+          segment.startsWith(":") ? [[segment.slice(1), decodeURIComponent(requestSegments[i])]] : [],
         ),
       ),
     };
   }
 }
 
-const segmentsOf = (path: string): string[] => path.split("/").filter(Boolean);
-const variables = (segments: readonly string[]): number => segments.filter((segment) => segment.startsWith(":")).length;
+const splitPath = (path: string): string[] => path.split("/").filter(Boolean);
+const countPathParameters = (segments: readonly string[]): number =>
+  segments.filter((segment) => segment.startsWith(":")).length;
 
 /** Returns the request's JSON body. @throws HttpError if the body is not an object */
-export async function objectBody({ body }: Call): Promise<Readonly<Record<string, unknown>>> {
+export async function readObjectBody({ body }: RouteRequest): Promise<Readonly<Record<string, unknown>>> {
   const value = (await body()) ?? {};
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw invalid("the body must be an object");
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw invalidRequestError("the body must be an object");
   return value as Readonly<Record<string, unknown>>;
 }
 
 /** Returns a positive integer query parameter, capped at `max`, or `fallback` if it is missing or invalid. */
-export function countOf(query: URLSearchParams, name: string, standard: number, most: number): number {
+export function readPositiveIntParam(query: URLSearchParams, name: string, fallback: number, max: number): number {
   const value = Number.parseInt(query.get(name) ?? "", 10);
-  return Number.isFinite(value) && value > 0 ? Math.min(value, most) : standard;
+  return Number.isFinite(value) && value > 0 ? Math.min(value, max) : fallback;
 }

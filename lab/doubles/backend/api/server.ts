@@ -1,17 +1,17 @@
 /** Entry point of the API double, on PORT (8787). Like the app, it has no SIGTERM handler and exits immediately. */
 import { hostname } from "node:os";
-import { Bingx } from "../bingx";
+import { BingxClient } from "../bingx";
 import { CRASH_AFTER_MS } from "../faults";
-import { backendSettings, instanceName } from "../settings";
+import { readBackendSettings, createInstanceName } from "../settings";
 import { openStore } from "../open-store";
 import { ApiDouble } from "./app";
-import { Received } from "./received";
+import { RequestTracker } from "./request-tracker";
 
 const log = (message: string): void => console.log(`${new Date().toISOString()} api double: ${message}`);
 
 const settings = (() => {
   try {
-    return backendSettings("api", process.env);
+    return readBackendSettings("api", process.env);
   } catch (error) {
     console.error(`api double: ${error instanceof Error ? error.message : String(error)}`);
     process.exit(1);
@@ -25,13 +25,13 @@ if (settings.fault === "crash") {
   }, CRASH_AFTER_MS);
 }
 
-const instance = instanceName(hostname(), process.pid);
+const instance = createInstanceName(hostname(), process.pid);
 const double = new ApiDouble({
   settings,
   instance,
   store: openStore(settings),
-  bingx: new Bingx(settings.exchange),
-  received: new Received(settings.exchange.baseUrl, instance, fetch),
+  bingx: new BingxClient(settings.exchange),
+  received: new RequestTracker(settings.exchange.baseUrl, instance, fetch),
   now: Date.now,
   uptimeMs: () => process.uptime() * 1_000,
   fetcher: fetch,
@@ -42,7 +42,7 @@ const server = Bun.serve({
   hostname: "0.0.0.0",
   // A training request is idle for up to 20 minutes; Bun would close it after 10 s.
   idleTimeout: 0,
-  fetch: (request) => double.answer(request),
+  fetch: (request) => double.handle(request),
 });
 log(
   `version ${settings.version}, listening on ${server.port} as ${instance}${settings.fault === "none" ? "" : `, LAB_FAULT=${settings.fault}`}`,

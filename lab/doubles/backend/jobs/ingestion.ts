@@ -4,25 +4,25 @@
  */
 import type { Feed } from "../../../../contracts/markets";
 import { writeRows } from "../feeds";
-import { recordSeen } from "../sources";
+import { recordLastSeen } from "../source-status";
 import type { Row, Store } from "../store";
-import { Pending } from "./pending";
+import { RowBuffer } from "./row-buffer";
 import { RunWindow, WINDOW_MS } from "./run-window";
 
 /** Bounds of the retry delay after a failed write, which doubles each time, as in the app. */
 const BACKOFF = { firstMs: 2_000, longestMs: 30_000 } as const;
 /** Maximum number of run windows buffered while the store is unreachable: more than an hour's worth. */
-const MOST_WINDOWS = 500;
+const MAX_UNWRITTEN_WINDOWS = 500;
 
 export class Ingestion {
   readonly indexPrices = new Map<string, number>();
-  private readonly pending = new Pending();
+  private readonly pending = new RowBuffer();
   private readonly seen = new Map<Feed, Map<string, string>>();
   private window: RunWindow;
   private readonly unwritten: RunWindow[] = [];
   private prepared = false;
   /** Whether REST polling is allowed, which is the case while no other worker has a run in progress. */
-  mayAsk = false;
+  mayPoll = false;
   private progressed = false;
   private flushing = false;
   private backoffMs = 0;
@@ -47,7 +47,7 @@ export class Ingestion {
   }
 
   /** Buffers rows received from the stream or by REST. */
-  arrive(feed: Feed, rows: readonly Row[]): void {
+  bufferRows(feed: Feed, rows: readonly Row[]): void {
     if (rows.length === 0) return;
     this.progressed = true;
     if (feed === "mark_index") for (const row of rows) this.indexPrices.set(String(row.pair), Number(row.index_price));
@@ -69,7 +69,7 @@ export class Ingestion {
     if (now - this.window.startMs < WINDOW_MS) return;
     this.window.end(now);
     this.unwritten.push(this.window);
-    if (this.unwritten.length > MOST_WINDOWS) this.unwritten.shift();
+    if (this.unwritten.length > MAX_UNWRITTEN_WINDOWS) this.unwritten.shift();
     this.window = new RunWindow(this.instance, now, this.pairs.length, this.window.lastProgressMs);
   }
 
@@ -101,28 +101,28 @@ export class Ingestion {
     }
     const window = this.window;
     const results = await Promise.allSettled(
-      this.pending.take().map(async ({ feed, rows }) => {
+      this.pending.drain().map(async ({ feed, rows }) => {
         try {
           await writeRows(this.store, feed, rows);
         } catch (error) {
-          this.pending.giveBack(feed, rows);
+          this.pending.requeue(feed, rows);
           throw error;
         }
-        window.wrote(feed, rows.length);
+        window.countWrittenRows(feed, rows.length);
         this.counts.rows.set(feed, (this.counts.rows.get(feed) ?? 0) + rows.length);
       }),
     );
     const failed = results.find((result) => result.status === "rejected");
     if (failed) throw failed.reason;
-    if (this.unwritten.length > 0 || !this.mayAsk) {
-      await recordSeen(this.store, this.seen, this.now());
+    if (this.unwritten.length > 0 || !this.mayPoll) {
+      await recordLastSeen(this.store, this.seen, this.now());
       this.seen.clear();
     }
     while (this.unwritten.length > 0) {
       await this.unwritten[0].persist(this.store, this.runTimeoutMs, this.now());
       this.unwritten.shift();
     }
-    this.mayAsk = await this.window.persist(this.store, this.runTimeoutMs, this.now());
-    if (!this.mayAsk) this.log("a run of another worker counts as running: nothing is asked of the exchange");
+    this.mayPoll = await this.window.persist(this.store, this.runTimeoutMs, this.now());
+    if (!this.mayPoll) this.log("a run of another worker counts as running: nothing is asked of the exchange");
   }
 }

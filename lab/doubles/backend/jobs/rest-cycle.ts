@@ -2,13 +2,13 @@
  * Polls the feeds by REST, round-robin with one pair and feed per step, and catches up on data missed during downtime.
  */
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
-import type { Bingx } from "../bingx";
-import { candleRows, intervalLength, READ } from "../feeds";
+import type { BingxClient } from "../bingx";
+import { fetchCandleRows, intervalToMs, FEED_FETCHERS } from "../feeds";
 import type { Row, Store } from "../store";
 
 /** Number of extra candles to poll, so that REST overlaps with the stream. */
 const CANDLE_OVERLAP = 2;
-const MOST_CANDLES = 500;
+const MAX_CANDLES_PER_POLL = 500;
 /** Overlap between consecutive polls, so that trades which the exchange lists slightly late are not missed. */
 const TRADE_OVERLAP_MS = 2_000;
 /**
@@ -16,24 +16,24 @@ const TRADE_OVERLAP_MS = 2_000;
  * trades per second.
  */
 const TRADES_PER_SECOND = 5;
-const MOST_TRADES = 1_000;
-const NEWEST_FUNDING = 3;
+const MAX_TRADES_PER_POLL = 1_000;
+const FUNDING_RATES_PER_POLL = 3;
 
-interface Step {
+interface PollStep {
   readonly feed: Feed;
   readonly pair: string;
   readonly interval: string;
 }
 
 export class RestCycle {
-  private readonly steps: readonly Step[];
+  private readonly steps: readonly PollStep[];
   private next = 0;
   /** Time up to which data is known to be complete, by pair (trades) or by pair and interval (candles). */
   private readonly caughtUp = new Map<string, number>();
   private prepared = false;
 
   constructor(
-    private readonly bingx: Bingx,
+    private readonly bingx: BingxClient,
     private readonly pairs: readonly string[],
     private readonly intervals: readonly string[],
     private readonly now: () => number,
@@ -85,25 +85,25 @@ export class RestCycle {
     return { feed: step.feed, rows: await this.read(step) };
   }
 
-  private async read({ feed, pair, interval }: Step): Promise<readonly Row[]> {
+  private async read({ feed, pair, interval }: PollStep): Promise<readonly Row[]> {
     const now = this.now();
     if (feed === "candles") {
       const key = `${pair}:${interval}`;
       const from = this.caughtUp.get(key) ?? now;
-      const missed = Math.ceil((now - from) / intervalLength(interval));
-      const rows = await candleRows(this.bingx, pair, interval, {
-        limit: Math.min(MOST_CANDLES, missed + CANDLE_OVERLAP),
+      const missed = Math.ceil((now - from) / intervalToMs(interval));
+      const rows = await fetchCandleRows(this.bingx, pair, interval, {
+        limit: Math.min(MAX_CANDLES_PER_POLL, missed + CANDLE_OVERLAP),
       });
       this.caughtUp.set(key, now);
       return rows;
     }
-    if (feed === "funding") return READ.funding(this.bingx, pair, NEWEST_FUNDING);
-    if (feed !== "trades") return READ[feed](this.bingx, pair);
+    if (feed === "funding") return FEED_FETCHERS.funding(this.bingx, pair, FUNDING_RATES_PER_POLL);
+    if (feed !== "trades") return FEED_FETCHERS[feed](this.bingx, pair);
     const from = (this.caughtUp.get(pair) ?? now) - TRADE_OVERLAP_MS;
-    const rows = await READ.trades(
+    const rows = await FEED_FETCHERS.trades(
       this.bingx,
       pair,
-      Math.min(MOST_TRADES, Math.ceil(((now - from) / 1_000) * TRADES_PER_SECOND)),
+      Math.min(MAX_TRADES_PER_POLL, Math.ceil(((now - from) / 1_000) * TRADES_PER_SECOND)),
     );
     this.caughtUp.set(pair, now);
     return rows.filter((row) => Date.parse(String(row.executed_at)) > from);

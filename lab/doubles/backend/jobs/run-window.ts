@@ -5,14 +5,14 @@
  */
 import { randomUUID } from "node:crypto";
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
-import { iso } from "../feeds";
-import { eq, update, upsert, type Row, type Store } from "../store";
+import { toIsoTime } from "../feeds";
+import { equalsFilter, updateRows, upsertRows, type Row, type Store } from "../store";
 
 /** Length of a run window. It yields 420 runs in ten minutes; the guardian reads the newest 1,000. */
 export const WINDOW_MS = 10_000;
-const TABLE = "ingestion_runs";
+const RUNS_TABLE = "ingestion_runs";
 /** Upsert key of a run's row. These fields are set at insert, so an index can find the row. */
-const KEY = ["id", "source_type", "started_at"];
+const UPSERT_KEY_FIELDS = ["id", "source_type", "started_at"];
 /**
  * Feed whose run serves as the lock for the whole window. The app's cycle lock is left to backfills, because this
  * worker is never idle.
@@ -22,7 +22,7 @@ const LOCK_FEED = FEED_NAMES[0];
  * `source_id` of the worker's runs. The app's API skips a feed that has an open run without a source id, and these runs
  * are almost always open (the app's stream opens none).
  */
-const WORKER_SOURCE = "worker";
+const WORKER_SOURCE_ID = "worker";
 
 export class RunWindow {
   private readonly ids = new Map<Feed, string>(FEED_NAMES.map((feed) => [feed, randomUUID()]));
@@ -42,9 +42,9 @@ export class RunWindow {
     readonly instance: string,
     public startMs: number,
     private readonly pairs: number,
-    carriedMs = startMs,
+    previousProgressMs = startMs,
   ) {
-    this.lastTickMs = carriedMs;
+    this.lastTickMs = previousProgressMs;
   }
 
   get lastProgressMs(): number {
@@ -58,7 +58,7 @@ export class RunWindow {
     this.lastTickMs = Math.max(this.lastTickMs, atMs);
   }
 
-  wrote(feed: Feed, count: number): void {
+  countWrittenRows(feed: Feed, count: number): void {
     this.written.set(feed, (this.written.get(feed) ?? 0) + count);
   }
 
@@ -71,9 +71,9 @@ export class RunWindow {
     return this.endMs !== undefined;
   }
 
-  private marks(): Row {
+  private progressFields(): Row {
     return {
-      last_tick_at: iso(Math.max(this.lastTickMs, this.startMs)),
+      last_tick_at: toIsoTime(Math.max(this.lastTickMs, this.startMs)),
       ticks: this.ticks,
       max_pause_ms: this.longestPauseMs,
     };
@@ -85,12 +85,12 @@ export class RunWindow {
     return FEED_NAMES.map((feed) => ({
       id: this.ids.get(feed),
       source_type: "bingx",
-      source_id: WORKER_SOURCE,
+      source_id: WORKER_SOURCE_ID,
       feed,
       trigger: "schedule",
       status: !this.ended ? "running" : failed ? "failed" : "succeeded",
-      started_at: iso(this.startMs),
-      finished_at: this.endMs === undefined ? null : iso(this.endMs),
+      started_at: toIsoTime(this.startMs),
+      finished_at: this.endMs === undefined ? null : toIsoTime(this.endMs),
       new_count: this.written.get(feed) ?? 0,
       updated_count: 0,
       error_count: failed ? 1 : 0,
@@ -100,7 +100,7 @@ export class RunWindow {
       parse_confidence: null,
       instance: this.instance,
       pairs: this.pairs,
-      ...this.marks(),
+      ...this.progressFields(),
     }));
   }
 
@@ -108,11 +108,11 @@ export class RunWindow {
    * Tries to acquire the lock. On failure, records this worker in the holder's `waiting` field: the lab's evidence of
    * two workers, which the app lacks.
    */
-  private async lock(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
-    const started_at = iso(this.startMs);
+  private async tryLock(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
+    const started_at = toIsoTime(this.startMs);
     const { created, run } = await store.mutation<{ created: boolean; run: Row }>("ingestion_runs:startIfIdle", {
       source_type: "bingx",
-      source_id: WORKER_SOURCE,
+      source_id: WORKER_SOURCE_ID,
       feed: LOCK_FEED,
       trigger: "schedule",
       timeout_minutes: timeoutMs / 60_000,
@@ -125,9 +125,14 @@ export class RunWindow {
     }
     this.waitingSinceMs ??= this.startMs;
     this.startMs = this.endMs ?? nowMs;
-    await update(store, TABLE, [eq("source_type", "bingx"), eq("started_at", run.started_at)], {
-      waiting: { instance: this.instance, from: iso(this.waitingSinceMs), to: iso(this.startMs) },
-    });
+    await updateRows(
+      store,
+      RUNS_TABLE,
+      [equalsFilter("source_type", "bingx"), equalsFilter("started_at", run.started_at)],
+      {
+        waiting: { instance: this.instance, from: toIsoTime(this.waitingSinceMs), to: toIsoTime(this.startMs) },
+      },
+    );
     return false;
   }
 
@@ -136,18 +141,22 @@ export class RunWindow {
    * @returns false while another worker's run holds the lock
    */
   async persist(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
-    this.locked ||= await this.lock(store, timeoutMs, nowMs);
+    this.locked ||= await this.tryLock(store, timeoutMs, nowMs);
     if (!this.locked) return false;
     if (this.stored && !this.ended) {
-      await update(
+      await updateRows(
         store,
-        TABLE,
-        [eq("source_type", "bingx"), eq("started_at", iso(this.startMs)), eq("instance", this.instance)],
-        this.marks(),
+        RUNS_TABLE,
+        [
+          equalsFilter("source_type", "bingx"),
+          equalsFilter("started_at", toIsoTime(this.startMs)),
+          equalsFilter("instance", this.instance),
+        ],
+        this.progressFields(),
       );
       return true;
     }
-    await upsert(store, TABLE, this.rows(), KEY);
+    await upsertRows(store, RUNS_TABLE, this.rows(), UPSERT_KEY_FIELDS);
     this.stored = true;
     return true;
   }

@@ -3,20 +3,24 @@
  * backend/src/services/bingx_market_data_ws.ts.
  */
 import type { Feed } from "../../../../contracts/markets";
-import { intervalLength, iso } from "../feeds";
+import { intervalToMs, toIsoTime } from "../feeds";
 import { pairsBySymbol } from "../pairs";
 import type { Row } from "../store";
 
 /** Value of `source` in rows received from the stream. */
 export const STREAM_SOURCE = "bingx_ws";
 
-export interface Arrived {
+export interface FeedRows {
   readonly feed: Feed;
   readonly rows: readonly Row[];
 }
 
 /** Returns the WebSocket topics (`dataType`) to subscribe to for the pairs, once per symbol. */
-export function dataTypes(pairs: readonly string[], intervals: readonly string[], depthLevel: number): string[] {
+export function subscriptionTopics(
+  pairs: readonly string[],
+  intervals: readonly string[],
+  depthLevel: number,
+): string[] {
   return [...pairsBySymbol(pairs).keys()].flatMap((symbol) =>
     ["trade", "ticker", "markPrice", `depth${depthLevel}`, ...intervals.map((interval) => `kline_${interval}`)].map(
       (kind) => `${symbol}@${kind}`,
@@ -24,8 +28,8 @@ export function dataTypes(pairs: readonly string[], intervals: readonly string[]
   );
 }
 
-type Message = { readonly dataType?: string; readonly data?: unknown; readonly timestamp?: number };
-type Data = Readonly<Record<string, string | number | boolean | undefined>>;
+type StreamMessage = { readonly dataType?: string; readonly data?: unknown; readonly timestamp?: number };
+type MessagePayload = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export class StreamReader {
   private readonly pairs: ReadonlyMap<string, readonly string[]>;
@@ -39,26 +43,26 @@ export class StreamReader {
   }
 
   /** Converts a message to rows for every pair that maps to its symbol. Returns undefined if it has no market data. */
-  read(text: string): Arrived | undefined {
-    const message = JSON.parse(text) as Message;
+  read(text: string): FeedRows | undefined {
+    const message = JSON.parse(text) as StreamMessage;
     const [symbol, kind = ""] = (message.dataType ?? "").split("@");
     const pairs = this.pairs.get(symbol);
     if (!pairs || !message.data) return undefined;
     const arrived = kind.startsWith("kline_")
-      ? candles(kind.slice("kline_".length), message.data as Data[])
-      : this.single(kind, message.data as Data, message.timestamp ?? 0);
+      ? parseCandles(kind.slice("kline_".length), message.data as MessagePayload[])
+      : this.parsePayload(kind, message.data as MessagePayload, message.timestamp ?? 0);
     return (
       arrived && {
         feed: arrived.feed,
         rows: arrived.rows.flatMap((row) =>
-          pairs.flatMap((pair) => this.complete(arrived.feed, { pair, ...row, source: STREAM_SOURCE })),
+          pairs.flatMap((pair) => this.addIndexPrice(arrived.feed, { pair, ...row, source: STREAM_SOURCE })),
         ),
       }
     );
   }
 
-  private single(kind: string, data: Data, timestamp: number): Arrived | undefined {
-    const at = iso(Number(data.E ?? data.timestamp ?? timestamp));
+  private parsePayload(kind: string, data: MessagePayload, timestamp: number): FeedRows | undefined {
+    const at = toIsoTime(Number(data.E ?? data.timestamp ?? timestamp));
     if (kind === "ticker")
       return {
         feed: "ticker",
@@ -76,7 +80,7 @@ export class StreamReader {
             price: Number(data.p),
             quantity: Number(data.q),
             side: data.m === true ? "sell" : "buy",
-            executed_at: iso(Number(data.T)),
+            executed_at: toIsoTime(Number(data.T)),
           },
         ],
       };
@@ -92,18 +96,18 @@ export class StreamReader {
    * Adds the index price to a mark price row, or drops the row if that price is not known yet. Other rows are
    * unchanged.
    */
-  private complete(feed: Feed, row: Row): Row[] {
+  private addIndexPrice(feed: Feed, row: Row): Row[] {
     if (feed !== "mark_index") return [row];
     const index_price = this.indexPrice(String(row.pair));
     return index_price === undefined ? [] : [{ ...row, index_price }];
   }
 }
 
-function candles(interval: string, data: readonly Data[]): Arrived {
+function parseCandles(interval: string, data: readonly MessagePayload[]): FeedRows {
   const rows = data.map(({ t, T, o, h, l, c, v }) => ({
     interval,
-    open_time: iso(Number(t)),
-    close_time: iso(Number(T ?? Number(t) + intervalLength(interval))),
+    open_time: toIsoTime(Number(t)),
+    close_time: toIsoTime(Number(T ?? Number(t) + intervalToMs(interval))),
     open: Number(o),
     high: Number(h),
     low: Number(l),

@@ -3,7 +3,7 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
 /** Interval between ticks: short enough to measure a one-second handover, and produces 30 MB a week. */
-export const TICK_MS = 100;
+export const TICK_INTERVAL_MS = 100;
 
 /**
  * Appends a line `<seq> <monotonic ms> <wall ms> <instance>` for each tick. Writes are unbuffered, so the last tick of
@@ -22,7 +22,7 @@ export class TickLog {
     private readonly monotonic: () => number,
     private readonly wall: () => number,
   ) {
-    this.file = join(folder, tickFile(job, instance));
+    this.file = join(folder, tickFileName(job, instance));
     this.descriptor = openSync(this.file, "a", 0o644);
   }
 
@@ -39,7 +39,7 @@ export class TickLog {
  * Returns the name of an instance's tick log, which identifies the job and the instance.
  * @param job empty outside Nomad
  */
-export function tickFile(job: string, instance: string): string {
+export function tickFileName(job: string, instance: string): string {
   return `ticks.${job || "none"}.${instance.replaceAll("/", "_")}.log`;
 }
 

@@ -4,24 +4,24 @@
 import { hostname } from "node:os";
 import { gunzipSync } from "node:zlib";
 import { monotonicClock } from "../../clock";
-import { Bingx } from "../bingx";
-import { CRASH_AFTER_MS, FaultyAnswers } from "../faults";
-import { backendSettings, instanceName } from "../settings";
+import { BingxClient } from "../bingx";
+import { CRASH_AFTER_MS, FaultInjector } from "../faults";
+import { readBackendSettings, createInstanceName } from "../settings";
 import { openStore } from "../open-store";
 import { storedPairs } from "../pairs";
-import { monitorSources } from "../sources";
+import { monitorSources } from "../source-status";
 import { Ingestion } from "./ingestion";
 import { metricsText } from "./metrics";
 import { RestCycle } from "./rest-cycle";
-import { SecondOrders } from "./second-orders";
-import { dataTypes, StreamReader, type Arrived } from "./stream";
-import { TICK_MS, TickLog, tickFolder } from "./tick-log";
+import { PeriodicOrderPlacer } from "./periodic-orders";
+import { subscriptionTopics, StreamReader, type FeedRows } from "./stream";
+import { TICK_INTERVAL_MS, TickLog, tickFolder } from "./tick-log";
 
 const log = (message: string): void => console.log(`${new Date().toISOString()} worker double: ${message}`);
 
 const settings = (() => {
   try {
-    return backendSettings("worker", process.env);
+    return readBackendSettings("worker", process.env);
   } catch (error) {
     console.error(`worker double: ${error instanceof Error ? error.message : String(error)}`);
     process.exit(1);
@@ -35,22 +35,22 @@ if (settings.fault === "crash") {
   }, CRASH_AFTER_MS);
 }
 
-const instance = instanceName(hostname(), process.pid);
+const instance = createInstanceName(hostname(), process.pid);
 const job = process.env.NOMAD_JOB_ID ?? "";
 const monotonic = await monotonicClock();
 let socket: WebSocket | undefined;
 
 // Start ticking before anything else: a worker counts as running as soon as its process starts.
-const folder = tickFolder(process.env);
-if (folder) {
+const tickLogFolder = tickFolder(process.env);
+if (tickLogFolder) {
   try {
-    const ticks = new TickLog(folder, job, instance, monotonic, Date.now);
+    const ticks = new TickLog(tickLogFolder, job, instance, monotonic, Date.now);
     const tick = (): void => {
       ticks.tick();
-      tellExchange();
+      sendHeartbeat();
     };
     tick();
-    setInterval(tick, TICK_MS);
+    setInterval(tick, TICK_INTERVAL_MS);
   } catch (error) {
     log(
       `cannot write ticks, so a drill does not see this worker: ${error instanceof Error ? error.message : String(error)}`,
@@ -62,14 +62,14 @@ if (folder) {
  * Sends a heartbeat to the exchange double. It carries the send time, because it may stay buffered until after the
  * worker has died.
  */
-function tellExchange(): void {
+function sendHeartbeat(): void {
   if (socket?.readyState === WebSocket.OPEN)
     socket.send(JSON.stringify({ reqType: "tick", instance, job, at: monotonic() }));
 }
 
 const pairs = storedPairs(settings.pairs);
 const store = openStore(settings);
-const cycle = new RestCycle(new Bingx(settings.exchange), pairs, settings.intervals, Date.now);
+const cycle = new RestCycle(new BingxClient(settings.exchange), pairs, settings.intervals, Date.now);
 const ingestion = new Ingestion(
   store,
   instance,
@@ -80,65 +80,65 @@ const ingestion = new Ingestion(
   settings.runTimeoutMinutes * 60_000,
 );
 const reader = new StreamReader(pairs, (pair) => ingestion.indexPrices.get(pair));
-const topics = dataTypes(pairs, settings.intervals, settings.webSocket.depthLevel);
+const topics = subscriptionTopics(pairs, settings.intervals, settings.webSocket.depthLevel);
 let reconnectMs = settings.webSocket.reconnectMinMs;
 
 /** Buffers rows for the database, or drops them if LAB_SINK is `none`. */
-function arrive({ feed, rows }: Arrived): void {
-  if (settings.sink === "convex") ingestion.arrive(feed, rows);
+function ingestRows({ feed, rows }: FeedRows): void {
+  if (settings.sink === "convex") ingestion.bufferRows(feed, rows);
 }
 
-function textOf(data: unknown): string {
+function decodeMessage(data: unknown): string {
   return typeof data === "string" ? data : gunzipSync(new Uint8Array(data as ArrayBuffer)).toString("utf8");
 }
 
-function connect(): void {
+function connectStream(): void {
   const opened = new WebSocket(settings.webSocket.url);
   socket = opened;
   opened.binaryType = "arraybuffer";
   opened.addEventListener("open", () => {
     reconnectMs = settings.webSocket.reconnectMinMs;
     log(`stream connected, ${topics.length} topics`);
-    tellExchange();
+    sendHeartbeat();
     for (const dataType of topics) opened.send(JSON.stringify({ id: crypto.randomUUID(), reqType: "sub", dataType }));
   });
   opened.addEventListener("message", ({ data }) => {
-    const text = textOf(data);
+    const text = decodeMessage(data);
     if (text === "Ping") return opened.send("Pong");
     const arrived = reader.read(text);
-    if (arrived) arrive(arrived);
+    if (arrived) ingestRows(arrived);
   });
   // No error handler is needed: a close event follows every error.
   opened.addEventListener("close", () => {
     log(`stream closed, again in ${reconnectMs} ms`);
-    setTimeout(connect, reconnectMs);
+    setTimeout(connectStream, reconnectMs);
     reconnectMs = Math.min(reconnectMs * 2, settings.webSocket.reconnectMaxMs);
   });
 }
 
-let stepping = false;
-async function step(): Promise<void> {
-  if (stepping) {
+let pollInProgress = false;
+async function pollNextFeed(): Promise<void> {
+  if (pollInProgress) {
     ingestion.counts.lateSteps += 1;
     return;
   }
-  stepping = true;
+  pollInProgress = true;
   try {
-    if (ingestion.mayAsk) arrive(await cycle.step());
+    if (ingestion.mayPoll) ingestRows(await cycle.step());
   } catch (error) {
     if (ingestion.counts.restFailures++ % 100 === 0)
       log(
         `REST failed (${ingestion.counts.restFailures} times so far): ${error instanceof Error ? error.message : String(error)}`,
       );
   } finally {
-    stepping = false;
+    pollInProgress = false;
   }
 }
 
 log(`version ${settings.version}, ${pairs.length} pairs, a step every ${settings.ingestIntervalMs} ms, as ${instance}`);
-if (settings.webSocket.enabled) connect();
+if (settings.webSocket.enabled) connectStream();
 setInterval(() => {
-  void step();
+  void pollNextFeed();
   ingestion.tick();
 }, settings.ingestIntervalMs);
 if (settings.sink === "convex") {
@@ -148,27 +148,32 @@ if (settings.sink === "convex") {
   }, settings.monitorIntervalMinutes * 60_000);
 }
 if (job) {
-  const named = ((url: string, init: RequestInit = {}) =>
+  const fetchWithInstanceName = ((url: string, init: RequestInit = {}) =>
     fetch(url, {
       ...init,
       headers: { ...(init.headers as Record<string, string>), "user-agent": instance },
     })) as typeof fetch;
   const switchUrl = new URL("/lab/worker-orders", settings.exchange.baseUrl);
-  const wanted = async (): Promise<boolean> =>
+  const areOrdersEnabled = async (): Promise<boolean> =>
     (await (await fetch(switchUrl, { signal: AbortSignal.timeout(5_000) })).json()) === true;
-  const orders = new SecondOrders(new Bingx(settings.exchange, named), job, monotonic, wanted);
-  setInterval(() => void orders.step(), TICK_MS);
+  const orders = new PeriodicOrderPlacer(
+    new BingxClient(settings.exchange, fetchWithInstanceName),
+    job,
+    monotonic,
+    areOrdersEnabled,
+  );
+  setInterval(() => void orders.step(), TICK_INTERVAL_MS);
 }
 
 if (settings.metricsPort > 0) {
-  const faults = new FaultyAnswers(settings.fault, "/metrics");
+  const faults = new FaultInjector(settings.fault, "/metrics");
   Bun.serve({
     port: settings.metricsPort,
     hostname: "0.0.0.0",
     fetch(request) {
       const path = new URL(request.url).pathname.replace(/\/$/, "");
       const headers = { "x-gvfx-double": "worker", "x-gvfx-double-version": settings.version };
-      const failed = faults.status(path, process.uptime() * 1_000);
+      const failed = faults.injectedStatus(path, process.uptime() * 1_000);
       if (failed)
         return new Response(`the double of the worker fails on purpose (LAB_FAULT=${settings.fault})\n`, {
           status: failed,

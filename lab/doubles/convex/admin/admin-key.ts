@@ -5,18 +5,18 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { seal, unseal } from "./gcm-siv";
 
-const VERSION = Buffer.from([1]);
+const KEY_FORMAT_VERSION = Buffer.from([1]);
 const NONCE_LENGTH = 12;
 
 /** Derives the encryption key by NIST SP 800-108 in counter mode. One round of HMAC-SHA256 yields enough bytes. */
-function sealingKey(secret: Buffer): Buffer {
+function deriveEncryptionKey(secret: Buffer): Buffer {
   return createHmac("sha256", secret)
     .update(Buffer.concat([Buffer.from([0, 0, 0, 1]), Buffer.from("admin key")]))
     .digest()
     .subarray(0, 16);
 }
 
-function varint(value: number): number[] {
+function encodeVarint(value: number): number[] {
   const bytes: number[] = [];
   for (let rest = BigInt(value); ; rest >>= 7n) {
     const low = Number(rest & 0x7fn);
@@ -30,15 +30,15 @@ function varint(value: number): number[] {
  * @param secret INSTANCE_SECRET, 32 bytes
  * @param issued issue time in Unix seconds; must not be zero
  */
-export function adminKey(
+export function generateAdminKey(
   instance: string,
   secret: Buffer,
   issued = Math.floor(Date.now() / 1000),
   nonce = randomBytes(NONCE_LENGTH),
 ): string {
   // Protobuf message AdminKey (crates/pb/protos/convex_keys.proto): field 2 is the issue time, field 3 the member id 0.
-  const plaintext = Buffer.from([0x10, ...varint(issued), 0x18, 0x00]);
-  return `${instance}|${Buffer.concat([VERSION, nonce, seal(sealingKey(secret), nonce, plaintext, VERSION)]).toString("hex")}`;
+  const plaintext = Buffer.from([0x10, ...encodeVarint(issued), 0x18, 0x00]);
+  return `${instance}|${Buffer.concat([KEY_FORMAT_VERSION, nonce, seal(deriveEncryptionKey(secret), nonce, plaintext, KEY_FORMAT_VERSION)]).toString("hex")}`;
 }
 
 /** Returns whether an admin key belongs to this instance and was generated from its secret. */
@@ -48,7 +48,7 @@ export function isAdminKey(key: string, instance: string, secret: Buffer): boole
   const bytes = Buffer.from(hex, "hex");
   const nonce = bytes.subarray(1, 1 + NONCE_LENGTH);
   if (nonce.length < NONCE_LENGTH) return false;
-  const plaintext = unseal(sealingKey(secret), nonce, bytes.subarray(1 + NONCE_LENGTH), VERSION);
+  const plaintext = unseal(deriveEncryptionKey(secret), nonce, bytes.subarray(1 + NONCE_LENGTH), KEY_FORMAT_VERSION);
   // A key whose issue time is zero is invalid.
   return plaintext !== undefined && plaintext[0] === 0x10 && plaintext.length > 1 && plaintext[1] !== 0;
 }

@@ -1,7 +1,7 @@
 /** Records the module hashes and the schema that `convex deploy` pushes. Module code is neither stored nor run. */
 import { createHash, randomUUID } from "node:crypto";
 import type { DocumentStore } from "../store/store";
-import { declaredSchema, indexChange, type DeclaredSchema, type IndexChange } from "./schema-text";
+import { parseSchemaSource, diffIndexes, type DeclaredSchema, type IndexChange } from "./schema-parser";
 
 export interface DeployedModule {
   /** Module path, such as `data.js`. */
@@ -52,14 +52,14 @@ export interface Push {
 }
 
 /** Error for an invalid push request. The CLI prints its message. */
-export class BadPush extends Error {
+export class InvalidPushError extends Error {
   override readonly name = "BadPush";
 }
 
-const FACT = "deployment";
+const DEPLOYMENT_METADATA_KEY = "deployment";
 const NO_SCHEMA: DeclaredSchema = { tables: [], indexes: [], schemaValidation: false };
 
-function hash({ source, sourceMap }: PushedModule): string {
+function hashModule({ source, sourceMap }: PushedModule): string {
   return createHash("sha256")
     .update(source)
     .update(sourceMap ?? "")
@@ -73,7 +73,7 @@ export class Deployments {
   constructor(private readonly store: Pick<DocumentStore, "fact" | "setFact" | "make">) {}
 
   async load(): Promise<void> {
-    const text = await this.store.fact(FACT);
+    const text = await this.store.fact(DEPLOYMENT_METADATA_KEY);
     this.current = text === undefined ? undefined : (JSON.parse(text) as Deployment);
   }
 
@@ -87,7 +87,7 @@ export class Deployments {
   }
 
   /** Returns whether a function's module is deployed. @param path function path, such as `data:query` */
-  has(path: string): boolean {
+  isDeployed(path: string): boolean {
     const module = `${path.replace(/(\.js)?:.*$/, "")}.js`;
     return this.current?.modules.some((deployed) => deployed.path === module) ?? false;
   }
@@ -99,24 +99,26 @@ export class Deployments {
   evaluate(request: PushRequest): Push {
     const { appDefinition: app, componentDefinitions, functions } = request;
     if (componentDefinitions.length > 0)
-      throw new BadPush(`the push has ${componentDefinitions.length} components, and the Convex double takes none`);
+      throw new InvalidPushError(
+        `the push has ${componentDefinitions.length} components, and the Convex double takes none`,
+      );
     const known = new Map(this.current?.modules.map((module) => [module.path, module.sha256]));
     const lost = app.unchangedModuleHashes.find(({ path, sha256 }) => known.get(path) !== sha256);
     if (lost)
-      throw new BadPush(
+      throw new InvalidPushError(
         `the push says that ${lost.path} is unchanged, and what is deployed differs from it: deploy again`,
       );
     const changed = app.changedModules.map((module) => ({
       path: module.path,
       environment: module.environment,
-      sha256: hash(module),
+      sha256: hashModule(module),
     }));
     const modules = [
       ...changed,
       ...app.unchangedModuleHashes.map(({ path, environment, sha256 }) => ({ path, environment, sha256 })),
     ].sort((a, b) => (a.path < b.path ? -1 : 1));
-    const declared = app.schema ? declaredSchema(app.schema.source) : NO_SCHEMA;
-    const schema = app.schema && { sha256: hash(app.schema), source: app.schema.source };
+    const declared = app.schema ? parseSchemaSource(app.schema.source) : NO_SCHEMA;
+    const schema = app.schema && { sha256: hashModule(app.schema), source: app.schema.source };
     const next: Deployment = {
       modules,
       schema,
@@ -126,7 +128,7 @@ export class Deployments {
       deployedAt: "",
       message: null,
     };
-    return { id: randomUUID(), next, indexes: indexChange(this.current?.declared.indexes ?? [], declared.indexes) };
+    return { id: randomUUID(), next, indexes: diffIndexes(this.current?.declared.indexes ?? [], declared.indexes) };
   }
 
   /** Registers a pending push, which takes effect at `finish`. @throws InvalidPushError */
@@ -143,11 +145,12 @@ export class Deployments {
    */
   async finish(id: string, message: string | null): Promise<{ push: Push; before: Deployment | undefined }> {
     const push = this.pending.get(id);
-    if (!push) throw new BadPush("the push was not started on this backend, or it was restarted since: deploy again");
+    if (!push)
+      throw new InvalidPushError("the push was not started on this backend, or it was restarted since: deploy again");
     const before = this.current;
     const deployment: Deployment = { ...push.next, deployedAt: new Date().toISOString(), message };
     await this.store.make(deployment.declared.tables);
-    await this.store.setFact(FACT, JSON.stringify(deployment));
+    await this.store.setFact(DEPLOYMENT_METADATA_KEY, JSON.stringify(deployment));
     this.current = deployment;
     this.pending.delete(id);
     return { push, before };

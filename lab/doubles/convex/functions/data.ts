@@ -1,58 +1,61 @@
 /** Double of the app's data.ts: generic queries and writes on any table. */
-import type { Reader, Writer } from "../store/documents";
-import { fieldsOf, stripped, type StoredDocument } from "../values/document";
-import { toText } from "../values/text";
+import type { DocumentReader, DocumentWriter } from "../store/documents";
+import { parseDocumentFields, omitSystemFields, type StoredDocument } from "../values/document";
+import { toCanonicalText } from "../values/text";
 import { isFields, type Fields, type Value } from "../values/value";
 import { withId, withInsertDefaults, withUpdateDefaults } from "./defaults";
-import type { Functions } from "./definition";
-import { narrowing, ordered, predicate, selected, windowed, type Filter } from "./filters";
+import type { FunctionsByPath } from "./definition";
+import { stringEqualities, sortDocuments, buildPredicate, selectFields, paginate, type Filter } from "./filters";
 import { v } from "./validate";
 
-interface Found {
+interface MatchedDocument {
   readonly document: StoredDocument;
   readonly fields: Fields;
 }
 
-async function matching(
-  db: Reader,
+async function findMatchingDocuments(
+  db: DocumentReader,
   table: string,
   filters: readonly Filter[],
   orFilters: readonly Filter[] = [],
-): Promise<Found[]> {
-  const passes = predicate(filters, orFilters);
-  const found: Found[] = [];
-  for await (const document of db.scan(table, narrowing(filters))) {
-    const fields = fieldsOf(document);
+): Promise<MatchedDocument[]> {
+  const passes = buildPredicate(filters, orFilters);
+  const found: MatchedDocument[] = [];
+  for await (const document of db.scan(table, stringEqualities(filters))) {
+    const fields = parseDocumentFields(document);
     if (passes(fields)) found.push({ document, fields });
   }
   return found;
 }
 
-const rowsOf = (payload: Value | undefined) => (Array.isArray(payload) ? payload : [payload]).filter(isFields);
-const keyOf = (row: Fields, fields: readonly string[]) =>
-  fields.map((field) => (row[field] === undefined ? "" : toText(row[field]))).join("|");
+const payloadToRows = (payload: Value | undefined) => (Array.isArray(payload) ? payload : [payload]).filter(isFields);
+const conflictKey = (row: Fields, fields: readonly string[]) =>
+  fields.map((field) => (row[field] === undefined ? "" : toCanonicalText(row[field]))).join("|");
 
 async function upsert(
-  db: Writer,
+  db: DocumentWriter,
   table: string,
   rows: readonly Fields[],
   onConflict: readonly string[],
   now: string,
 ): Promise<Fields[]> {
-  const known = new Map<string, Found>();
+  const known = new Map<string, MatchedDocument>();
   if (onConflict.length > 0 && rows.length > 0) {
     // Narrow the scan by the conflict fields that have the same value in all rows.
     const constant = onConflict.filter((field) =>
-      rows.every((row) => row[field] !== undefined && toText(row[field]) === toText(rows[0][field] as Value)),
+      rows.every(
+        (row) => row[field] !== undefined && toCanonicalText(row[field]) === toCanonicalText(rows[0][field] as Value),
+      ),
     );
     const filters = constant.map((field) => ({ field, op: "eq", value: rows[0][field] as Value }));
-    for (const found of await matching(db, table, filters)) known.set(keyOf(found.fields, onConflict), found);
+    for (const found of await findMatchingDocuments(db, table, filters))
+      known.set(conflictKey(found.fields, onConflict), found);
   }
   const results: Fields[] = [];
   const changed: { document: StoredDocument; fields: Fields }[] = [];
   const inserted: Fields[] = [];
   for (const row of rows.map(withId)) {
-    const found = onConflict.length > 0 ? known.get(keyOf(row, onConflict)) : undefined;
+    const found = onConflict.length > 0 ? known.get(conflictKey(row, onConflict)) : undefined;
     if (found) {
       const fields = withUpdateDefaults(row, now);
       changed.push({ document: found.document, fields });
@@ -70,39 +73,39 @@ async function upsert(
   return results;
 }
 
-const filter = v.object({ field: v.string, op: v.string, value: v.any });
+const filterValidator = v.object({ field: v.string, op: v.string, value: v.any });
 
-export const DATA_FUNCTIONS: Functions = {
+export const DATA_FUNCTIONS: FunctionsByPath = {
   "data:query": {
     kind: "query",
     args: {
       table: v.string,
       select: v.optional(v.array(v.string)),
-      filters: v.array(filter),
-      orFilters: v.optional(v.array(filter)),
+      filters: v.array(filterValidator),
+      orFilters: v.optional(v.array(filterValidator)),
       order: v.optional(v.object({ field: v.string, direction: v.literal("asc", "desc") })),
       range: v.optional(v.object({ from: v.number, to: v.number })),
       limit: v.optional(v.number),
       includeCount: v.optional(v.boolean),
     },
     async run(db, args) {
-      const found = await matching(
+      const found = await findMatchingDocuments(
         db,
         args.table as string,
         args.filters as unknown as Filter[],
         args.orFilters as unknown as Filter[] | undefined,
       );
-      const docs = ordered(
+      const docs = sortDocuments(
         found.map(({ fields }) => fields),
         args.order as { field: string; direction: "asc" | "desc" } | undefined,
       );
-      const page = windowed(
+      const page = paginate(
         docs,
         args.range as { from: number; to: number } | undefined,
         args.limit as number | undefined,
       );
       return {
-        data: page.map((doc) => selected(doc, args.select as string[] | undefined)),
+        data: page.map((doc) => selectFields(doc, args.select as string[] | undefined)),
         count: args.includeCount ? docs.length : undefined,
       };
     },
@@ -113,7 +116,7 @@ export const DATA_FUNCTIONS: Functions = {
       table: v.string,
       action: v.literal("insert", "update", "delete", "upsert"),
       payload: v.optional(v.any),
-      filters: v.optional(v.array(filter)),
+      filters: v.optional(v.array(filterValidator)),
       onConflict: v.optional(v.array(v.string)),
       select: v.optional(v.array(v.string)),
     },
@@ -124,10 +127,10 @@ export const DATA_FUNCTIONS: Functions = {
       const filters = (args.filters ?? []) as unknown as Filter[];
       let results: Fields[] = [];
       if (args.action === "insert") {
-        results = rowsOf(args.payload).map((row) => withInsertDefaults(table, { ...row }, now));
+        results = payloadToRows(args.payload).map((row) => withInsertDefaults(table, { ...row }, now));
         await db.insert(table, results);
       } else if (args.action === "update") {
-        const found = await matching(db, table, filters);
+        const found = await findMatchingDocuments(db, table, filters);
         const fields = withUpdateDefaults(isFields(args.payload) ? args.payload : {}, now);
         await db.patch(
           table,
@@ -135,17 +138,17 @@ export const DATA_FUNCTIONS: Functions = {
         );
         results = found.map((doc) => ({ ...doc.fields, ...fields }));
       } else if (args.action === "delete") {
-        const found = await matching(db, table, filters);
+        const found = await findMatchingDocuments(db, table, filters);
         await db.remove(
           table,
           found.map(({ document }) => document.id),
         );
         results = found.map(({ fields }) => fields);
       } else {
-        results = await upsert(db, table, rowsOf(args.payload), (args.onConflict ?? []) as string[], now);
+        results = await upsert(db, table, payloadToRows(args.payload), (args.onConflict ?? []) as string[], now);
       }
       return {
-        data: results.map((doc) => selected(stripped(doc), args.select as string[] | undefined)),
+        data: results.map((doc) => selectFields(omitSystemFields(doc), args.select as string[] | undefined)),
         count: results.length,
       };
     },

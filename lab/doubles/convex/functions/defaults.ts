@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { Fields } from "../values/value";
 
 /** Additional timestamp field by table, which defaults to the time of the insert. */
-const TIMES: Readonly<Record<string, string>> = {
+const TIMESTAMP_FIELD_BY_TABLE: Readonly<Record<string, string>> = {
   ideas: "ingested_at",
   telegram_posts: "ingested_at",
   news_items: "ingested_at",
@@ -26,7 +26,12 @@ export function withId(row: Fields): Fields {
 
 export function withInsertDefaults(table: string, row: Fields, now: string): Fields {
   const filled = withId(row);
-  for (const field of ["created_at", "updated_at", ...(table in TIMES ? [TIMES[table]] : [])]) filled[field] ??= now;
+  for (const field of [
+    "created_at",
+    "updated_at",
+    ...(table in TIMESTAMP_FIELD_BY_TABLE ? [TIMESTAMP_FIELD_BY_TABLE[table]] : []),
+  ])
+    filled[field] ??= now;
   if (table === "trades") filled.closed_at ??= null;
   return filled;
 }

@@ -1,9 +1,9 @@
 /** Doubles of the app's bingx_*.ts functions, which read and write the market data tables. */
-import { fieldsOf } from "../values/document";
+import { parseDocumentFields } from "../values/document";
 import type { StoredDocument } from "../values/document";
-import type { Writer } from "../store/documents";
+import type { DocumentWriter } from "../store/documents";
 import type { Fields, Value } from "../values/value";
-import type { Functions, MutationFunction, QueryFunction } from "./definition";
+import type { FunctionsByPath, MutationFunction, QueryFunction } from "./definition";
 import { v, type Validator } from "./validate";
 
 export interface Feed {
@@ -17,8 +17,8 @@ export interface Feed {
   readonly row: Readonly<Record<string, Validator>>;
 }
 
-const times = { created_at: v.optional(v.string), updated_at: v.optional(v.string) };
-const source = { source: v.optional(v.nullable(v.string)), ...times };
+const timestampValidators = { created_at: v.optional(v.string), updated_at: v.optional(v.string) };
+const commonValidators = { source: v.optional(v.nullable(v.string)), ...timestampValidators };
 const optionalNumber = v.optional(v.nullable(v.number));
 
 const candles: Feed = {
@@ -38,31 +38,31 @@ const candles: Feed = {
     quote_volume: optionalNumber,
     source: v.optional(v.string),
     id: v.optional(v.string),
-    ...times,
+    ...timestampValidators,
   },
 };
-const captured = (table: string, columns: Feed["row"]): Feed => ({
+const defineSnapshotFeed = (table: string, columns: Feed["row"]): Feed => ({
   table,
   group: ["pair"],
   last: "captured_at",
-  row: { pair: v.string, captured_at: v.string, ...columns, ...source },
+  row: { pair: v.string, captured_at: v.string, ...columns, ...commonValidators },
 });
-const tickers = captured("bingx_tickers", {
+const tickers = defineSnapshotFeed("bingx_tickers", {
   last_price: v.number,
   volume_24h: optionalNumber,
   price_change_24h: optionalNumber,
 });
-const markIndex = captured("bingx_mark_index_prices", { mark_price: v.number, index_price: v.number });
-const openInterest = captured("bingx_open_interest", { open_interest: v.number });
+const markIndex = defineSnapshotFeed("bingx_mark_index_prices", { mark_price: v.number, index_price: v.number });
+const openInterest = defineSnapshotFeed("bingx_open_interest", { open_interest: v.number });
 const orderbook: Feed = {
-  ...captured("bingx_orderbook_snapshots", { depth_level: v.number, bids: v.any, asks: v.any }),
+  ...defineSnapshotFeed("bingx_orderbook_snapshots", { depth_level: v.number, bids: v.any, asks: v.any }),
   also: ["depth_level"],
 };
 const funding: Feed = {
   table: "bingx_funding_rates",
   group: ["pair"],
   last: "funding_time",
-  row: { pair: v.string, funding_time: v.string, funding_rate: v.number, ...source },
+  row: { pair: v.string, funding_time: v.string, funding_rate: v.number, ...commonValidators },
 };
 const trades: Feed = {
   table: "bingx_trades",
@@ -75,21 +75,25 @@ const trades: Feed = {
     quantity: v.number,
     side: v.string,
     executed_at: v.string,
-    ...source,
+    ...commonValidators,
   },
 };
 
 export const FEED_TABLES: readonly Feed[] = [candles, tickers, markIndex, openInterest, orderbook, funding, trades];
 
 /** Returns the stored documents in the key range of one group's rows, keyed by the last index field. */
-async function existing(db: Writer, feed: Feed, rows: readonly Fields[]): Promise<Map<string, StoredDocument>> {
+async function findExistingDocuments(
+  db: DocumentWriter,
+  feed: Feed,
+  rows: readonly Fields[],
+): Promise<Map<string, StoredDocument>> {
   const keys = rows.map((row) => row[feed.last] as string).sort();
   const documents = await db.range({
     table: feed.table,
     equal: feed.group.map((field) => [field, rows[0][field] as string] as const),
     by: { field: feed.last, from: keys[0], to: keys[keys.length - 1] },
   });
-  return new Map(documents.map((document) => [fieldsOf(document)[feed.last] as string, document]));
+  return new Map(documents.map((document) => [parseDocumentFields(document)[feed.last] as string, document]));
 }
 
 function upsertBatch(feed: Feed): MutationFunction {
@@ -114,13 +118,13 @@ function upsertBatch(feed: Feed): MutationFunction {
       const inserted: Fields[] = [];
       const changed: { document: StoredDocument; fields: Fields }[] = [];
       for (const rows of groups.values()) {
-        const found = await existing(db, feed, rows);
+        const found = await findExistingDocuments(db, feed, rows);
         for (const row of rows) {
           const document = found.get(row[feed.last] as string);
           if (document) {
             const fields = { ...row, updated_at: row.updated_at ?? now };
             changed.push({ document, fields });
-            results.push({ ...fieldsOf(document), ...fields });
+            results.push({ ...parseDocumentFields(document), ...fields });
           } else {
             const fields = { ...row, created_at: row.created_at ?? now, updated_at: row.updated_at ?? now };
             inserted.push(fields);
@@ -137,7 +141,7 @@ function upsertBatch(feed: Feed): MutationFunction {
 
 const rangeArguments = { start: v.optional(v.string), end: v.optional(v.string), limit: v.optional(v.number) };
 
-function rangeOf(feed: Feed, args: Fields) {
+function indexRangeFromArgs(feed: Feed, args: Fields) {
   return {
     table: feed.table,
     equal: feed.group.map((field) => [field, args[field] as string] as const),
@@ -158,12 +162,14 @@ function listByRange(feed: Feed): QueryFunction {
     kind: "query",
     args: { ...groupArguments(feed), ...rangeArguments, order: v.optional(v.literal("asc", "desc")) },
     run: async (db, args) =>
-      (await db.range({ ...rangeOf(feed, args), order: args.order === "desc" ? "desc" : "asc" })).map(fieldsOf),
+      (await db.range({ ...indexRangeFromArgs(feed, args), order: args.order === "desc" ? "desc" : "asc" })).map(
+        parseDocumentFields,
+      ),
   };
 }
 
 /** Builds a query that returns a pair's lowest ("asc") or highest ("desc") value of an indexed timestamp field. */
-function edgeTime(table: string, field: string, order: "asc" | "desc"): QueryFunction {
+function boundaryTimeQuery(table: string, field: string, order: "asc" | "desc"): QueryFunction {
   return {
     kind: "query",
     args: { pair: v.string },
@@ -175,7 +181,7 @@ function edgeTime(table: string, field: string, order: "asc" | "desc"): QueryFun
         order,
         limit: 1,
       });
-      return document ? (fieldsOf(document)[field] ?? null) : null;
+      return document ? (parseDocumentFields(document)[field] ?? null) : null;
     },
   };
 }
@@ -184,7 +190,9 @@ const listOpenTimes: QueryFunction = {
   kind: "query",
   args: { ...groupArguments(candles), ...rangeArguments },
   run: async (db, args) =>
-    (await db.range(rangeOf(candles, args))).map((document) => fieldsOf(document).open_time ?? null).filter(Boolean),
+    (await db.range(indexRangeFromArgs(candles, args)))
+      .map((document) => parseDocumentFields(document).open_time ?? null)
+      .filter(Boolean),
 };
 
 const latestSnapshot: QueryFunction = {
@@ -199,7 +207,7 @@ const latestSnapshot: QueryFunction = {
       limit: 1,
     });
     if (!document) return null;
-    const { mark_price, index_price, captured_at } = fieldsOf(document);
+    const { mark_price, index_price, captured_at } = parseDocumentFields(document);
     return { mark_price, index_price, captured_at };
   },
 };
@@ -217,26 +225,26 @@ const insertOne: MutationFunction = {
   },
 };
 
-function functionsOf(feed: Feed): Functions {
+function standardFeedFunctions(feed: Feed): FunctionsByPath {
   return {
     [`${feed.table}:upsertBatch`]: upsertBatch(feed),
-    [`${feed.table}:latestTime`]: edgeTime(feed.table, feed.last, "desc"),
+    [`${feed.table}:latestTime`]: boundaryTimeQuery(feed.table, feed.last, "desc"),
     [`${feed.table}:listByRange`]: listByRange(feed),
   };
 }
 
-export const FEED_FUNCTIONS: Functions = {
+export const FEED_FUNCTIONS: FunctionsByPath = {
   "bingx_candles:upsertBatch": upsertBatch(candles),
   "bingx_candles:listByRange": listByRange(candles),
   "bingx_candles:listOpenTimesByRange": listOpenTimes,
-  ...functionsOf(tickers),
-  ...functionsOf(markIndex),
+  ...standardFeedFunctions(tickers),
+  ...standardFeedFunctions(markIndex),
   "bingx_mark_index_prices:latestSnapshot": latestSnapshot,
-  ...functionsOf(openInterest),
-  ...functionsOf(funding),
-  "bingx_funding_rates:earliestTime": edgeTime(funding.table, funding.last, "asc"),
+  ...standardFeedFunctions(openInterest),
+  ...standardFeedFunctions(funding),
+  "bingx_funding_rates:earliestTime": boundaryTimeQuery(funding.table, funding.last, "asc"),
   "bingx_trades:upsertBatch": upsertBatch(trades),
-  "bingx_trades:latestTime": edgeTime(trades.table, "executed_at", "desc"),
+  "bingx_trades:latestTime": boundaryTimeQuery(trades.table, "executed_at", "desc"),
   "bingx_orderbook_snapshots:insertOne": insertOne,
-  "bingx_orderbook_snapshots:latestTime": edgeTime(orderbook.table, "captured_at", "desc"),
+  "bingx_orderbook_snapshots:latestTime": boundaryTimeQuery(orderbook.table, "captured_at", "desc"),
 };

@@ -1,6 +1,6 @@
 /** Filtering, sorting and pagination, as in the app's data.ts. */
 import { compareValues } from "../values/order";
-import { stripped } from "../values/document";
+import { omitSystemFields } from "../values/document";
 import type { Fields, Value } from "../values/value";
 
 export interface Filter {
@@ -60,13 +60,16 @@ function matchesInDatabase(doc: Fields, { field, op, value }: Filter): boolean {
   }
 }
 
-function pushedDown({ op, value }: Filter): boolean {
+function canPushDown({ op, value }: Filter): boolean {
   return ["eq", "gte", "lte", "is"].includes(op) || (op === "in" && Array.isArray(value) && value.length > 0);
 }
 
 /** Returns a predicate that requires all of `filters` and, if there are any, at least one of `orFilters`. */
-export function predicate(filters: readonly Filter[], orFilters: readonly Filter[] = []): (doc: Fields) => boolean {
-  if (orFilters.length === 0 && filters.every(pushedDown))
+export function buildPredicate(
+  filters: readonly Filter[],
+  orFilters: readonly Filter[] = [],
+): (doc: Fields) => boolean {
+  if (orFilters.length === 0 && filters.every(canPushDown))
     return (doc) => filters.every((filter) => matchesInDatabase(doc, filter));
   return (doc) =>
     filters.every((filter) => matchesInCode(doc, filter)) &&
@@ -74,13 +77,13 @@ export function predicate(filters: readonly Filter[], orFilters: readonly Filter
 }
 
 /** Returns the string equality filters as [field, value] pairs, which the store can use to narrow a scan. */
-export function narrowing(filters: readonly Filter[]): [string, string][] {
+export function stringEqualities(filters: readonly Filter[]): [string, string][] {
   return filters.flatMap(({ field, op, value }) =>
     op === "eq" && typeof value === "string" ? [[field, value] as [string, string]] : [],
   );
 }
 
-export function ordered(docs: readonly Fields[], order?: { field: string; direction: "asc" | "desc" }): Fields[] {
+export function sortDocuments(docs: readonly Fields[], order?: { field: string; direction: "asc" | "desc" }): Fields[] {
   if (!order) return [...docs];
   const direction = order.direction === "desc" ? -1 : 1;
   return [...docs].sort((a, b) => {
@@ -92,7 +95,7 @@ export function ordered(docs: readonly Fields[], order?: { field: string; direct
   });
 }
 
-export function windowed(
+export function paginate(
   docs: readonly Fields[],
   range?: { from: number; to: number },
   limit?: number,
@@ -104,7 +107,7 @@ export function windowed(
   return limit === undefined ? docs : docs.slice(0, Math.max(0, limit));
 }
 
-export function selected(doc: Fields, select?: readonly string[]): Fields {
-  if (!select || select.length === 0) return stripped(doc);
+export function selectFields(doc: Fields, select?: readonly string[]): Fields {
+  if (!select || select.length === 0) return omitSystemFields(doc);
   return Object.fromEntries(select.map((field) => [field, doc[field]]));
 }

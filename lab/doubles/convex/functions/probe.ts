@@ -1,6 +1,6 @@
 /** Double of the app's e2e.ts: the health probe, and the database reset for its end-to-end tests. */
-import type { Writer } from "../store/documents";
-import type { Functions } from "./definition";
+import type { DocumentWriter } from "../store/documents";
+import type { FunctionsByPath } from "./definition";
 import { v } from "./validate";
 
 const RESET_TOKEN = "local-e2e";
@@ -32,14 +32,14 @@ const RESET_TABLES = [
   "sync_runs",
 ];
 
-async function emptied(db: Writer, table: string) {
+async function clearTable(db: DocumentWriter, table: string) {
   const ids: string[] = [];
   for await (const { id } of db.scan(table)) ids.push(id);
   await db.remove(table, ids);
   return { table, deleted: ids.length };
 }
 
-export const PROBE_FUNCTIONS: Functions = {
+export const PROBE_FUNCTIONS: FunctionsByPath = {
   "e2e:ping": { kind: "query", args: {}, run: async () => ({ ok: true, timestamp: new Date().toISOString() }) },
   "e2e:reset": {
     kind: "mutation",
@@ -48,7 +48,7 @@ export const PROBE_FUNCTIONS: Functions = {
     async run(db, args) {
       if (args.token !== RESET_TOKEN) throw new Error("Invalid reset token.");
       const results = [];
-      for (const table of RESET_TABLES) results.push(await emptied(db, table));
+      for (const table of RESET_TABLES) results.push(await clearTable(db, table));
       return { ok: true, results };
     },
   },

@@ -1,12 +1,12 @@
 /** Every public function of the double, by name. */
 import { DATA_FUNCTIONS } from "./data";
-import type { Functions, PublicFunction } from "./definition";
+import type { FunctionsByPath, PublicFunction } from "./definition";
 import { FEED_FUNCTIONS } from "./feeds";
 import { PROBE_FUNCTIONS } from "./probe";
 import { RUN_FUNCTIONS } from "./runs";
 import { STORAGE_FUNCTIONS } from "./storage";
 
-export const FUNCTIONS: Functions = {
+export const FUNCTIONS: FunctionsByPath = {
   ...FEED_FUNCTIONS,
   ...RUN_FUNCTIONS,
   ...DATA_FUNCTIONS,
@@ -15,7 +15,7 @@ export const FUNCTIONS: Functions = {
 };
 
 /** Looks up a public function by "mod:fn" or "mod.js:fn". Throws if it is unknown or not of the given kind. */
-export function publicFunction(path: string, kind?: PublicFunction["kind"]): PublicFunction {
+export function findPublicFunction(path: string, kind?: PublicFunction["kind"]): PublicFunction {
   const name = path.replace(/\.js:/, ":");
   const found = Object.hasOwn(FUNCTIONS, name) ? FUNCTIONS[name] : undefined;
   if (!found)

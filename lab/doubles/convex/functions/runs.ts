@@ -1,15 +1,15 @@
 /** Doubles of the app's functions ingestion_runs:* and sync_runs:*. */
 import { randomUUID } from "node:crypto";
-import type { Reader } from "../store/documents";
-import { fieldsOf, stripped } from "../values/document";
+import type { DocumentReader } from "../store/documents";
+import { parseDocumentFields, omitSystemFields } from "../values/document";
 import type { StoredDocument } from "../values/document";
 import type { Fields, Value } from "../values/value";
-import type { Functions, MutationFunction, QueryFunction } from "./definition";
+import type { FunctionsByPath, MutationFunction, QueryFunction } from "./definition";
 import { v } from "./validate";
 
 const nullableString = v.optional(v.nullable(v.string));
 const nullableNumber = v.optional(v.nullable(v.number));
-const quality = {
+const qualityValidators = {
   error_summary: nullableString,
   coverage_pct: nullableNumber,
   missing_fields_count: nullableNumber,
@@ -24,7 +24,7 @@ interface Run {
 /** Initial values of a run's result fields. */
 const EMPTY_RESULT: Fields = {
   ...Object.fromEntries(["new", "updated", "error"].map((kind) => [`${kind}_count`, 0])),
-  ...Object.fromEntries(Object.keys(quality).map((name) => [name, null])),
+  ...Object.fromEntries(Object.keys(qualityValidators).map((name) => [name, null])),
 };
 
 /** Returns the defaults, each overridden by the argument of the same name if it is set. */
@@ -38,17 +38,17 @@ function newRun(args: Fields, now: string): Fields {
   return { id: randomUUID(), ...fillDefaults({ status: "running", ...times, ...EMPTY_RESULT }, args) };
 }
 
-const ingestionRun = (args: Fields, now: string): Fields => ({
+const newIngestionRun = (args: Fields, now: string): Fields => ({
   ...newRun(args, now),
   ...fillDefaults({ trigger: null, feed: null, source_type: null, source_id: null }, args),
 });
 
-const clamp = (value: number, least: number, most: number): number => Math.max(least, Math.min(value, most));
+const clamp = (value: number, min: number, max: number): number => Math.max(min, Math.min(value, max));
 
 /**
  * Returns up to `count` runs, newest first. To filter by feed it scans 25 times as many (100 to 1000), as the app does.
  */
-async function ingestionRuns(db: Reader, args: Fields, count: number): Promise<Run[]> {
+async function findIngestionRuns(db: DocumentReader, args: Fields, count: number): Promise<Run[]> {
   const equal: [string, string | null][] = [];
   if (args.source_type) {
     equal.push(["source_type", args.source_type as string]);
@@ -62,14 +62,14 @@ async function ingestionRuns(db: Reader, args: Fields, count: number): Promise<R
     order: "desc",
     limit,
   });
-  const runs = documents.map((document) => ({ document, fields: fieldsOf(document) }));
+  const runs = documents.map((document) => ({ document, fields: parseDocumentFields(document) }));
   return (args.feed === undefined ? runs : runs.filter(({ fields }) => (fields.feed ?? null) === args.feed)).slice(
     0,
     count,
   );
 }
 
-async function syncRuns(db: Reader, args: Fields, count: number): Promise<Run[]> {
+async function findSyncRuns(db: DocumentReader, args: Fields, count: number): Promise<Run[]> {
   const equal: [string, string | null][] =
     args.source_id === undefined ? [] : [["source_id", args.source_id as string | null]];
   const documents = await db.range({
@@ -79,10 +79,14 @@ async function syncRuns(db: Reader, args: Fields, count: number): Promise<Run[]>
     order: "desc",
     limit: count,
   });
-  return documents.map((document) => ({ document, fields: fieldsOf(document) }));
+  return documents.map((document) => ({ document, fields: parseDocumentFields(document) }));
 }
 
-function list(collect: typeof ingestionRuns, args: QueryFunction["args"], defaultSize: number): QueryFunction {
+function defineListQuery(
+  collect: typeof findIngestionRuns,
+  args: QueryFunction["args"],
+  defaultSize: number,
+): QueryFunction {
   return {
     kind: "query",
     args: { ...args, page: v.optional(v.number), page_size: v.optional(v.number) },
@@ -90,14 +94,18 @@ function list(collect: typeof ingestionRuns, args: QueryFunction["args"], defaul
       const size = clamp(Number(given.page_size ?? defaultSize), 1, 250);
       const end = size * clamp(Number(given.page ?? 1), 1, Infinity);
       const runs = await collect(db, given, end);
-      return { data: runs.slice(end - size).map(({ fields }) => stripped(fields)), count: null };
+      return { data: runs.slice(end - size).map(({ fields }) => omitSystemFields(fields)), count: null };
     },
   };
 }
 
-const endRun = (status: Value | undefined, now: string): Fields => ({ status, updated_at: now, finished_at: now });
+const finishedRunFields = (status: Value | undefined, now: string): Fields => ({
+  status,
+  updated_at: now,
+  finished_at: now,
+});
 
-function complete(table: string): MutationFunction {
+function defineCompleteMutation(table: string): MutationFunction {
   return {
     kind: "mutation",
     args: {
@@ -106,21 +114,21 @@ function complete(table: string): MutationFunction {
       new_count: v.number,
       updated_count: v.number,
       error_count: v.number,
-      ...quality,
+      ...qualityValidators,
     },
     tables: () => [table],
     async run(db, args) {
       const [document] = await db.range({ table, equal: [["id", args.id as string]], limit: 1 });
       if (!document) return null;
       const now = new Date().toISOString();
-      const fields = { ...fillDefaults(EMPTY_RESULT, args), ...endRun(args.status, now) };
+      const fields = { ...fillDefaults(EMPTY_RESULT, args), ...finishedRunFields(args.status, now) };
       await db.patch(table, [{ document, fields }]);
-      return stripped({ ...fieldsOf(document), ...fields });
+      return omitSystemFields({ ...parseDocumentFields(document), ...fields });
     },
   };
 }
 
-const create = (
+const defineCreateMutation = (
   table: string,
   args: MutationFunction["args"],
   row: (given: Fields, now: string) => Fields,
@@ -151,7 +159,7 @@ const startIfIdle: MutationFunction = {
     const minutes = Number(args.timeout_minutes ?? 0);
     const cutoff = minutes > 0 ? Date.parse(now) - minutes * 60_000 : -Infinity;
     const key = fillDefaults({ source_type: null, source_id: null, feed: null }, args);
-    const running = (await ingestionRuns(db, key, 100)).filter(({ fields }) => fields.status === "running");
+    const running = (await findIngestionRuns(db, key, 100)).filter(({ fields }) => fields.status === "running");
     // A run with an invalid start time never becomes stale, so it blocks new runs.
     const stale = running.filter(({ fields }) => Date.parse(String(fields.started_at)) < cutoff);
     await db.patch(
@@ -159,7 +167,7 @@ const startIfIdle: MutationFunction = {
       stale.map(({ document, fields }) => ({
         document,
         fields: {
-          ...endRun("failed", now),
+          ...finishedRunFields("failed", now),
           error_summary: "timeout",
           error_count: Number(fields.error_count ?? 0) + 1,
         },
@@ -167,8 +175,9 @@ const startIfIdle: MutationFunction = {
     );
     const timedOut = stale.map(({ fields }) => fields.id).find((id) => typeof id === "string") ?? null;
     const active = running.find((run) => !stale.includes(run));
-    if (active) return { created: false, reason: "running", run: stripped(active.fields), timed_out_run_id: timedOut };
-    const run = ingestionRun(args, now);
+    if (active)
+      return { created: false, reason: "running", run: omitSystemFields(active.fields), timed_out_run_id: timedOut };
+    const run = newIngestionRun(args, now);
     await db.insert("ingestion_runs", [run]);
     return {
       created: true,
@@ -179,23 +188,23 @@ const startIfIdle: MutationFunction = {
   },
 };
 
-const latest: QueryFunction = {
+const latestRunQuery: QueryFunction = {
   kind: "query",
   args: { source_type: v.string, source_id: nullableString, feed: nullableString },
   async run(db, args) {
-    const [run] = await ingestionRuns(db, args, 1);
-    return run ? stripped(run.fields) : null;
+    const [run] = await findIngestionRuns(db, args, 1);
+    return run ? omitSystemFields(run.fields) : null;
   },
 };
 
-const counts = {
+const countValidators = {
   new_count: v.optional(v.number),
   updated_count: v.optional(v.number),
   error_count: v.optional(v.number),
 };
 
-export const RUN_FUNCTIONS: Functions = {
-  "ingestion_runs:create": create(
+export const RUN_FUNCTIONS: FunctionsByPath = {
+  "ingestion_runs:create": defineCreateMutation(
     "ingestion_runs",
     {
       source_type: v.string,
@@ -203,24 +212,28 @@ export const RUN_FUNCTIONS: Functions = {
       feed: nullableString,
       trigger: v.string,
       status: v.string,
-      ...counts,
-      ...quality,
+      ...countValidators,
+      ...qualityValidators,
       started_at: v.optional(v.string),
     },
-    ingestionRun,
+    newIngestionRun,
   ),
   "ingestion_runs:startIfIdle": startIfIdle,
-  "ingestion_runs:complete": complete("ingestion_runs"),
-  "ingestion_runs:list": list(
-    ingestionRuns,
+  "ingestion_runs:complete": defineCompleteMutation("ingestion_runs"),
+  "ingestion_runs:list": defineListQuery(
+    findIngestionRuns,
     { source_type: v.optional(v.string), source_id: nullableString, feed: nullableString },
     25,
   ),
-  "ingestion_runs:latest": latest,
-  "sync_runs:create": create("sync_runs", { source_id: v.string, status: v.optional(v.string) }, (given, now) => ({
-    ...newRun(given, now),
-    source_id: given.source_id,
-  })),
-  "sync_runs:complete": complete("sync_runs"),
-  "sync_runs:list": list(syncRuns, { source_id: nullableString }, 50),
+  "ingestion_runs:latest": latestRunQuery,
+  "sync_runs:create": defineCreateMutation(
+    "sync_runs",
+    { source_id: v.string, status: v.optional(v.string) },
+    (given, now) => ({
+      ...newRun(given, now),
+      source_id: given.source_id,
+    }),
+  ),
+  "sync_runs:complete": defineCompleteMutation("sync_runs"),
+  "sync_runs:list": defineListQuery(findSyncRuns, { source_id: nullableString }, 50),
 };

@@ -1,9 +1,9 @@
 /** Double of the app's storage.ts, plus `generateUploadUrl`, which the app lacks. */
 import { STORAGE_TABLE } from "../schema";
-import type { Functions } from "./definition";
+import type { FunctionsByPath } from "./definition";
 import { v } from "./validate";
 
-export const STORAGE_FUNCTIONS: Functions = {
+export const STORAGE_FUNCTIONS: FunctionsByPath = {
   "storage:storeTextFile": {
     kind: "action",
     args: { content: v.string, contentType: v.string, filename: v.optional(v.string) },

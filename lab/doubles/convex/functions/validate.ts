@@ -4,27 +4,27 @@ import { isFields, type Value } from "../values/value";
 /** Returns an error message if the value is invalid, otherwise undefined. */
 export type Validator = (value: Value | undefined, path: string) => string | undefined;
 
-const kind =
-  (name: string, holds: (value: Value | undefined) => boolean): Validator =>
+const createValidator =
+  (name: string, isValid: (value: Value | undefined) => boolean): Validator =>
   (value, path) =>
-    holds(value)
+    isValid(value)
       ? undefined
-      : `Value does not match validator. Path: ${path || "."} Value: ${value === undefined ? "undefined" : printed(value)} Validator: v.${name}()`;
+      : `Value does not match validator. Path: ${path || "."} Value: ${value === undefined ? "undefined" : formatValue(value)} Validator: v.${name}()`;
 
-function printed(value: Value): string {
+function formatValue(value: Value): string {
   return JSON.stringify(value, (_name, content: unknown) =>
     typeof content === "bigint" ? `${content}n` : content,
   ).slice(0, 200);
 }
 
-const string = kind("string", (value) => typeof value === "string");
-const number = kind("number", (value) => typeof value === "number");
-const boolean = kind("boolean", (value) => typeof value === "boolean");
-const bytes = kind("bytes", (value) => value instanceof Uint8Array);
+const string = createValidator("string", (value) => typeof value === "string");
+const number = createValidator("number", (value) => typeof value === "number");
+const boolean = createValidator("boolean", (value) => typeof value === "boolean");
+const bytes = createValidator("bytes", (value) => value instanceof Uint8Array);
 const any: Validator = (value, path) =>
   value === undefined ? `Object is missing the required field \`${path}\`` : undefined;
 const literal = (...words: string[]) =>
-  kind(`union of ${words.join(", ")}`, (value) => typeof value === "string" && words.includes(value));
+  createValidator(`union of ${words.join(", ")}`, (value) => typeof value === "string" && words.includes(value));
 const nullable =
   (inner: Validator): Validator =>
   (value, path) =>
@@ -36,28 +36,28 @@ const optional =
 const array =
   (inner: Validator): Validator =>
   (value, path) => {
-    if (!Array.isArray(value)) return kind("array", () => false)(value, path);
+    if (!Array.isArray(value)) return createValidator("array", () => false)(value, path);
     for (const [i, element] of value.entries()) {
-      const wrong = inner(element, `${path}[${i}]`);
-      if (wrong) return wrong;
+      const error = inner(element, `${path}[${i}]`);
+      if (error) return error;
     }
     return undefined;
   };
 const object =
   (fields: Readonly<Record<string, Validator>>): Validator =>
   (value, path) => {
-    if (!isFields(value)) return kind("object", () => false)(value, path);
+    if (!isFields(value)) return createValidator("object", () => false)(value, path);
     for (const name of Object.keys(value)) {
       if (value[name] !== undefined && !(name in fields))
         return `Object contains extra field \`${name}\` that is not in the validator. Path: ${path || "."}`;
     }
     for (const [name, validator] of Object.entries(fields)) {
       const at = `${path}.${name}`;
-      const wrong = validator(value[name], at);
-      if (wrong)
+      const error = validator(value[name], at);
+      if (error)
         return value[name] === undefined
           ? `Object is missing the required field \`${name}\`. Path: ${path || "."}`
-          : wrong;
+          : error;
     }
     return undefined;
   };
@@ -70,6 +70,6 @@ export class ArgumentValidationError extends Error {
 
 /** @throws ArgumentValidationError with the path of the first invalid value */
 export function validateArguments(args: Value, fields: Readonly<Record<string, Validator>>): void {
-  const wrong = object(fields)(args, "");
-  if (wrong) throw new ArgumentValidationError(wrong);
+  const error = object(fields)(args, "");
+  if (error) throw new ArgumentValidationError(error);
 }

@@ -1,24 +1,28 @@
 /** Routes that require an admin key: system queries, exports and imports. */
 import { isAdminKey } from "../admin/admin-key";
-import type { Objects } from "../objects/objects";
+import type { ObjectStore } from "../objects/object-store";
 import type { Settings } from "../settings";
-import { IMPORT_MODES, type ImportMode } from "../transfer/import";
-import { putBody, putPart, type Part } from "../transfer/upload";
-import { callFrom } from "./calls";
-import { failure, json, type Route } from "./server";
-import { SystemUnavailable, systemQuery, type SystemParts } from "./system-queries";
+import { IMPORT_MODES, type ImportMode } from "../transfer/importer";
+import { putBody, putPart, type UploadPart } from "../transfer/upload";
+import { parseFunctionCall } from "./calls";
+import { errorResponse, jsonResponse, type Route } from "./server";
+import { SystemUnavailable, runSystemQuery, type SystemQueryContext } from "./system-queries";
 
 /** Returns a function that verifies an admin key, which clients send as `Authorization: Convex <key>`. */
-export function adminCheck({ instanceName, instanceSecret }: Settings): (key: string) => boolean {
+export function createAdminKeyVerifier({ instanceName, instanceSecret }: Settings): (key: string) => boolean {
   return (key) => isAdminKey(key, instanceName, instanceSecret);
 }
 
-export function refusal(request: Request, isAdmin: (key: string) => boolean): Response | undefined {
+export function rejectUnlessAdmin(request: Request, isAdmin: (key: string) => boolean): Response | undefined {
   const header = request.headers.get("authorization") ?? "";
   if (!header.startsWith("Convex "))
-    return failure(401, "MissingAdminKey", "this needs an admin key: send the header Authorization: Convex <key>");
+    return errorResponse(
+      401,
+      "MissingAdminKey",
+      "this needs an admin key: send the header Authorization: Convex <key>",
+    );
   if (!isAdmin(header.slice("Convex ".length)))
-    return failure(
+    return errorResponse(
       403,
       "BadAdminKey",
       "The provided admin key was invalid for this instance: make one with ./generate_admin_key.sh in the backend's container",
@@ -26,14 +30,14 @@ export function refusal(request: Request, isAdmin: (key: string) => boolean): Re
   return undefined;
 }
 
-interface FinishUpload {
+interface FinishUploadRequest {
   readonly import: { readonly mode?: string; readonly format?: string; readonly tableName?: string };
-  readonly partTokens: readonly Part[];
+  readonly partTokens: readonly UploadPart[];
 }
 
-function modeFrom(mode: string | null | undefined, format: string | null | undefined): ImportMode | Response {
+function parseImportMode(mode: string | null | undefined, format: string | null | undefined): ImportMode | Response {
   if (format !== "zip")
-    return failure(
+    return errorResponse(
       400,
       "UnsupportedFormat",
       `format ${String(format)}: the Convex double imports snapshots (zip) only`,
@@ -41,59 +45,59 @@ function modeFrom(mode: string | null | undefined, format: string | null | undef
   const found = IMPORT_MODES.find((candidate) => candidate === (mode ?? "requireEmpty"));
   return (
     found ??
-    failure(400, "InvalidMode", `mode ${String(mode)} is not known: it must be one of ${IMPORT_MODES.join(", ")}`)
+    errorResponse(400, "InvalidMode", `mode ${String(mode)} is not known: it must be one of ${IMPORT_MODES.join(", ")}`)
   );
 }
 
-export function adminRoutes(parts: SystemParts, objects: Objects, isAdmin: (key: string) => boolean): Route {
+export function adminRoutes(parts: SystemQueryContext, objects: ObjectStore, isAdmin: (key: string) => boolean): Route {
   const { exports, imports } = parts;
 
   const handlers: Readonly<Record<string, (request: Request, url: URL) => Promise<Response>>> = {
     "POST /api/export/request/zip": async (_request, url) => {
       if (exports.inProgress)
-        return failure(400, "ExportInProgress", "There is already an export requested or in progress.");
+        return errorResponse(400, "ExportInProgress", "There is already an export requested or in progress.");
       await exports.request(url.searchParams.get("includeStorage") === "true");
-      return json(null);
+      return jsonResponse(null);
     },
-    "POST /api/import/start_upload": async () => json({ uploadToken: imports.newUpload() }),
+    "POST /api/import/start_upload": async () => jsonResponse({ uploadToken: imports.newUploadToken() }),
     "POST /api/import/upload_part": async (request, url) => {
       const content = new Uint8Array(await request.arrayBuffer());
       const number = Number(url.searchParams.get("partNumber"));
-      if (await imports.faults.refusesPart(number))
-        return failure(503, "ServiceUnavailable", `part ${number} was not taken: DOUBLE_IMPORT_FAULTS`);
-      return json(await putPart(objects, url.searchParams.get("uploadToken") ?? "", number, content));
+      if (await imports.faults.shouldRejectPart(number))
+        return errorResponse(503, "ServiceUnavailable", `part ${number} was not taken: DOUBLE_IMPORT_FAULTS`);
+      return jsonResponse(await putPart(objects, url.searchParams.get("uploadToken") ?? "", number, content));
     },
     "POST /api/import/finish_upload": async (request) => {
-      const body = (await request.json()) as FinishUpload;
-      const mode = modeFrom(body.import.mode, body.import.format);
+      const body = (await request.json()) as FinishUploadRequest;
+      const mode = parseImportMode(body.import.mode, body.import.format);
       if (mode instanceof Response) return mode;
-      return json({ importId: (await imports.start(body.partTokens, mode)).id });
+      return jsonResponse({ importId: (await imports.start(body.partTokens, mode)).id });
     },
     "POST /api/perform_import": async (request) => {
       const { importId } = (await request.json()) as { importId: string };
       const record = imports.get(importId);
-      if (!record) return failure(404, "ImportNotFound", `no import ${importId}`);
+      if (!record) return errorResponse(404, "ImportNotFound", `no import ${importId}`);
       return (await imports.confirm(record))
-        ? json(null)
-        : failure(
+        ? jsonResponse(null)
+        : errorResponse(
             400,
             "ImportNotWaiting",
             `import ${importId} is ${record.state.state}, it does not wait to be confirmed`,
           );
     },
     "POST /api/import": async (request, url) => {
-      const mode = modeFrom(url.searchParams.get("mode"), url.searchParams.get("format"));
+      const mode = parseImportMode(url.searchParams.get("mode"), url.searchParams.get("format"));
       if (mode instanceof Response) return mode;
-      if (!request.body) return failure(400, "EmptyBody", "the body must be a snapshot");
+      if (!request.body) return errorResponse(400, "EmptyBody", "the body must be a snapshot");
       const uploaded = await putBody(
         objects,
-        imports.newUpload(),
+        imports.newUploadToken(),
         request.body as unknown as AsyncIterable<Uint8Array>,
       );
       try {
-        return json({ numWritten: await imports.direct(uploaded, mode) });
+        return jsonResponse({ numWritten: await imports.importImmediately(uploaded, mode) });
       } catch (error) {
-        return failure(400, "ImportFailed", error instanceof Error ? error.message : String(error));
+        return errorResponse(400, "ImportFailed", error instanceof Error ? error.message : String(error));
       }
     },
   };
@@ -101,12 +105,12 @@ export function adminRoutes(parts: SystemParts, objects: Objects, isAdmin: (key:
   return async (request, url) => {
     const handler = handlers[`${request.method} ${url.pathname}`];
     const [, exported] = /^\/api\/export\/zip\/(\d+)$/.exec(url.pathname) ?? [];
-    if (!handler && !(exported && request.method === "GET")) return systemCall(parts, request, url, isAdmin);
-    const refused = refusal(request, isAdmin);
+    if (!handler && !(exported && request.method === "GET")) return handleSystemQuery(parts, request, url, isAdmin);
+    const refused = rejectUnlessAdmin(request, isAdmin);
     if (refused) return refused;
     if (handler) return handler(request, url);
     const stream = await exports.open(exported);
-    if (!stream) return failure(404, "ExportNotFound", `no export ${exported}`);
+    if (!stream) return errorResponse(404, "ExportNotFound", `no export ${exported}`);
     return new Response(stream, {
       headers: {
         "content-type": "application/zip",
@@ -117,8 +121,8 @@ export function adminRoutes(parts: SystemParts, objects: Objects, isAdmin: (key:
 }
 
 /** Handles POST /api/query for functions under `_system/`. Returns undefined for any other request. */
-async function systemCall(
-  parts: SystemParts,
+async function handleSystemQuery(
+  parts: SystemQueryContext,
   request: Request,
   url: URL,
   isAdmin: (key: string) => boolean,
@@ -133,18 +137,18 @@ async function systemCall(
     !(body as { path: string }).path.startsWith("_system/")
   )
     return undefined;
-  const refused = refusal(request, isAdmin);
+  const refused = rejectUnlessAdmin(request, isAdmin);
   if (refused) return refused;
-  const call = callFrom(body);
+  const call = parseFunctionCall(body);
   try {
-    return json({
+    return jsonResponse({
       status: "success",
-      value: call.encode(await systemQuery(parts, call.path, call.args)),
+      value: call.encode(await runSystemQuery(parts, call.path, call.args)),
       logLines: [],
     });
   } catch (error) {
-    if (error instanceof SystemUnavailable) return failure(503, error.reason, error.message);
+    if (error instanceof SystemUnavailable) return errorResponse(503, error.reason, error.message);
     if (!(error instanceof Error) || "code" in error) throw error;
-    return json({ status: "error", errorMessage: error.message, logLines: [] });
+    return jsonResponse({ status: "error", errorMessage: error.message, logLines: [] });
   }
 }

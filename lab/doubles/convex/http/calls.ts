@@ -1,30 +1,30 @@
 /** Parses and runs the function calls of POST /api/query, /api/mutation and /api/action. */
-import type { Files, PublicFunction } from "../functions/definition";
-import { publicFunction } from "../functions/registry";
+import type { FileStorage, PublicFunction } from "../functions/definition";
+import { findPublicFunction } from "../functions/registry";
 import { validateArguments } from "../functions/validate";
 import type { DocumentStore } from "../store/store";
-import { decodeWire, encodeClean, encodeWire, isFields, type Fields, type Value } from "../values/value";
+import { decodeWire, encodeCleanJson, encodeWire, isFields, type Fields, type Value } from "../values/value";
 
 /** A retryable failure of the backend, as opposed to an error thrown by a function. */
-export class Unavailable extends Error {
+export class BackendUnavailableError extends Error {
   override readonly name = "Unavailable";
 }
 
-export class Caller {
+export class FunctionRunner {
   /** @param isCallable returns whether a function's module is deployed, or always true if no deploy is required */
   constructor(
     private readonly store: DocumentStore,
-    private readonly files: Files,
-    private readonly isThere: (path: string) => boolean = () => true,
+    private readonly files: FileStorage,
+    private readonly isCallable: (path: string) => boolean = () => true,
   ) {}
 
   /** Runs a public function by name. @throws any error that the function throws */
   async call(path: string, args: Fields, kind?: PublicFunction["kind"]): Promise<Value> {
-    if (!this.isThere(path))
+    if (!this.isCallable(path))
       throw new Error(
         `Could not find public function for '${path}'. Did you forget to run \`npx convex dev\` or \`npx convex deploy\`?`,
       );
-    const found = publicFunction(path, kind);
+    const found = findPublicFunction(path, kind);
     validateArguments(args, found.args);
     if (found.kind === "query") return this.store.query((db) => found.run(db, args, this.files));
     if (found.kind === "mutation")
@@ -33,13 +33,13 @@ export class Caller {
   }
 }
 
-export interface Call {
+export interface FunctionCall {
   readonly path: string;
   readonly args: Fields;
   encode(value: Value): unknown;
 }
 
-export class BadCall extends Error {
+export class InvalidCallError extends Error {
   override readonly name = "BadCall";
 }
 
@@ -47,17 +47,17 @@ export class BadCall extends Error {
  * Parses a request body `{path, args, format}`. `args` is an object or, as ConvexHttpClient sends it, an array of one
  * object.
  */
-export function callFrom(body: unknown): Call {
+export function parseFunctionCall(body: unknown): FunctionCall {
   if (typeof body !== "object" || body === null)
-    throw new BadCall("the body must be an object with path, args and format");
+    throw new InvalidCallError("the body must be an object with path, args and format");
   const { path, args = {}, format = "json" } = body as { path?: unknown; args?: unknown; format?: unknown };
   if (typeof path !== "string")
-    throw new BadCall(
+    throw new InvalidCallError(
       'the body has no path: say which function, for example {"path":"e2e:ping","args":{},"format":"json"}',
     );
   if (format !== "json" && format !== "convex_encoded_json")
-    throw new BadCall(`format ${JSON.stringify(format)} is not known: it must be json or convex_encoded_json`);
+    throw new InvalidCallError(`format ${JSON.stringify(format)} is not known: it must be json or convex_encoded_json`);
   const decoded = decodeWire(Array.isArray(args) ? (args[0] ?? {}) : args);
-  if (!isFields(decoded)) throw new BadCall("args must be an object");
-  return { path, args: decoded, encode: format === "json" ? encodeClean : encodeWire };
+  if (!isFields(decoded)) throw new InvalidCallError("args must be an object");
+  return { path, args: decoded, encode: format === "json" ? encodeCleanJson : encodeWire };
 }

@@ -1,12 +1,12 @@
 /** Routes for `convex deploy` (the CLI's push protocol) and `convex env`. */
 import { brotliDecompressSync } from "node:zlib";
-import { BadPush, type Deployments, type Push, type PushRequest } from "../deploy/deployments";
+import { InvalidPushError, type Deployments, type Push, type PushRequest } from "../deploy/deployments";
 import type { EnvironmentChange, EnvironmentVariables } from "../deploy/environment";
-import type { DeclaredIndex, IndexChange } from "../deploy/schema-text";
+import type { DeclaredIndex, IndexChange } from "../deploy/schema-parser";
 import type { DocumentStore } from "../store/store";
-import { failure, json, type Route } from "./server";
+import { errorResponse, jsonResponse, type Route } from "./server";
 
-export interface DeployParts {
+export interface DeployDependencies {
   readonly store: DocumentStore;
   readonly deployments: Deployments;
   readonly environment: EnvironmentVariables;
@@ -14,12 +14,12 @@ export interface DeployParts {
   readonly origins: { readonly cloud: string; readonly site: string };
 }
 
-const database = ({ name, fields }: DeclaredIndex) => ({ name, type: "database", fields });
+const databaseIndexJson = ({ name, fields }: DeclaredIndex) => ({ name, type: "database", fields });
 
 function indexDiff({ added, removed }: IndexChange) {
   return {
-    added_indexes: added.map(database),
-    removed_indexes: removed.map(database),
+    added_indexes: added.map(databaseIndexJson),
+    removed_indexes: removed.map(databaseIndexJson),
     enabled_indexes: [],
     disabled_indexes: [],
   };
@@ -33,7 +33,7 @@ function schemaChange({ id, indexes }: Push) {
  * Returns the analysis from which the CLI generates code. It lists no functions, because the double does not analyze
  * modules.
  */
-function analysis({ next }: Push) {
+function pushAnalysisJson({ next }: Push) {
   const definition = {
     path: "",
     definitionType: { type: "app" },
@@ -60,14 +60,14 @@ function analysis({ next }: Push) {
  * Returns a schema in the backend's JSON format. Every document type is "any", because the double ignores validators.
  */
 export function schemaJson(tables: readonly string[], indexes: readonly DeclaredIndex[], schemaValidation: boolean) {
-  const of = (table: string) =>
+  const indexesOfTable = (table: string) =>
     indexes
       .filter(({ name }) => name.startsWith(`${table}.`))
       .map(({ name, fields }) => ({ indexDescriptor: name.slice(table.length + 1), fields }));
   return {
     tables: tables.map((tableName) => ({
       tableName,
-      indexes: of(tableName),
+      indexes: indexesOfTable(tableName),
       searchIndexes: [],
       vectorIndexes: [],
       documentType: { type: "any" },
@@ -76,7 +76,7 @@ export function schemaJson(tables: readonly string[], indexes: readonly Declared
   };
 }
 
-async function body<T>(request: Request): Promise<T> {
+async function readJsonBody<T>(request: Request): Promise<T> {
   const bytes = Buffer.from(await request.arrayBuffer());
   const text = request.headers.get("content-encoding") === "br" ? brotliDecompressSync(bytes) : bytes;
   return JSON.parse(text.toString()) as T;
@@ -90,29 +90,29 @@ type Handler = (request: Request) => Promise<Response>;
  * @param checkAuthorization returns an error response if a request lacks a valid Authorization header
  */
 export function deployRoutes(
-  { store, deployments, environment, origins }: DeployParts,
+  { store, deployments, environment, origins }: DeployDependencies,
   isAdmin: (key: string) => boolean,
-  refused: (request: Request) => Response | undefined,
+  checkAuthorization: (request: Request) => Response | undefined,
 ): Route {
-  const pushed = async <T extends object>(request: Request): Promise<T | Response> => {
-    const content = await body<T & { adminKey?: string }>(request);
+  const readAuthorizedBody = async <T extends object>(request: Request): Promise<T | Response> => {
+    const content = await readJsonBody<T & { adminKey?: string }>(request);
     return isAdmin(content.adminKey ?? "")
       ? content
-      : failure(403, "BadAdminKey", "The provided admin key was invalid for this instance");
+      : errorResponse(403, "BadAdminKey", "The provided admin key was invalid for this instance");
   };
-  const counted = async (indexes: readonly DeclaredIndex[], change: string) =>
+  const describeIndexes = async (indexes: readonly DeclaredIndex[], change: string) =>
     Promise.all(
       indexes.map(async (index) => ({
-        ...database(index),
+        ...databaseIndexJson(index),
         change,
         needsBackfill: change === "added",
         numDocs: await store.count(index.name.split(".")[0]),
       })),
     );
 
-  const pushes: Readonly<Record<string, Handler>> = {
+  const pushHandlers: Readonly<Record<string, Handler>> = {
     "/api/get_config_hashes": async (request) => {
-      const content = await pushed(request);
+      const content = await readAuthorizedBody(request);
       if (content instanceof Response) return content;
       const { latest } = deployments;
       const moduleHashes = (latest?.modules ?? []).map(({ path, environment: where, sha256 }) => ({
@@ -120,7 +120,7 @@ export function deployRoutes(
         environment: where,
         hash: sha256,
       }));
-      return json({
+      return jsonResponse({
         config: { functions: latest?.functions ?? "convex/" },
         moduleHashes,
         udfServerVersion: latest?.udfServerVersion ?? null,
@@ -128,15 +128,15 @@ export function deployRoutes(
       });
     },
     "/api/deploy2/evaluate_schema": async (request) => {
-      const content = await pushed<PushRequest>(request);
+      const content = await readAuthorizedBody<PushRequest>(request);
       if (content instanceof Response) return content;
       const { next, indexes } = deployments.evaluate(content);
       const predictions = [
-        ...(await counted(indexes.added, "added")),
-        ...(await counted(indexes.removed, "dropped")),
-        ...(await counted(indexes.identical, "identical")),
+        ...(await describeIndexes(indexes.added, "added")),
+        ...(await describeIndexes(indexes.removed, "dropped")),
+        ...(await describeIndexes(indexes.identical, "identical")),
       ];
-      return json({
+      return jsonResponse({
         componentSchemaEvaluations: {
           "": {
             definitionPath: "",
@@ -150,13 +150,13 @@ export function deployRoutes(
       });
     },
     "/api/deploy2/evaluate_push": async (request) => {
-      const content = await pushed<PushRequest>(request);
+      const content = await readAuthorizedBody<PushRequest>(request);
       return content instanceof Response
         ? content
-        : json({ schemaChange: schemaChange(deployments.evaluate(content)) });
+        : jsonResponse({ schemaChange: schemaChange(deployments.evaluate(content)) });
     },
     "/api/deploy2/start_push": async (request) => {
-      const content = await pushed<PushRequest>(request);
+      const content = await readAuthorizedBody<PushRequest>(request);
       if (content instanceof Response) return content;
       const push = content.dryRun ? deployments.evaluate(content) : deployments.start(content);
       const environmentVariables = Object.fromEntries(
@@ -170,29 +170,29 @@ export function deployRoutes(
         httpRoutes: { httpModuleRoutes: null, mounts: [] },
         exports: {},
       };
-      return json({
+      return jsonResponse({
         environmentVariables,
         externalDepsId: null,
         componentDefinitionPackages: {},
         appAuth: [],
-        analysis: analysis(push),
+        analysis: pushAnalysisJson(push),
         app,
         schemaChange: schemaChange(push),
       });
     },
     "/api/deploy2/wait_for_schema": async (request) => {
-      const content = await pushed(request);
-      return content instanceof Response ? content : json({ type: "complete" });
+      const content = await readAuthorizedBody(request);
+      return content instanceof Response ? content : jsonResponse({ type: "complete" });
     },
     "/api/deploy2/finish_push": async (request) => {
-      const content = await pushed<{
+      const content = await readAuthorizedBody<{
         startPush: { schemaChange: { schemaIds: { "": string } } };
         dryRun: boolean;
         message: string | null;
       }>(request);
       if (content instanceof Response) return content;
       const nothing = { authDiff: { added: [], removed: [] }, definitionDiffs: {}, componentDiffs: {} };
-      if (content.dryRun) return json(nothing);
+      if (content.dryRun) return jsonResponse(nothing);
       const { push, before } = await deployments.finish(content.startPush.schemaChange.schemaIds[""], content.message);
       const [had, has] = [before?.modules ?? [], push.next.modules].map((modules) => modules.map(({ path }) => path));
       const root = {
@@ -209,44 +209,45 @@ export function deployRoutes(
             ? null
             : { previous_schema: before?.schema?.source ?? null, next_schema: push.next.schema?.source ?? null },
       };
-      return json({ ...nothing, componentDiffs: { "": root } });
+      return jsonResponse({ ...nothing, componentDiffs: { "": root } });
     },
     "/api/deploy2/report_push_completed": async (request) => {
-      const content = await pushed(request);
-      return content instanceof Response ? content : json(null);
+      const content = await readAuthorizedBody(request);
+      return content instanceof Response ? content : jsonResponse(null);
     },
   };
 
   const update: Handler = async (request) => {
-    const { changes } = await body<{ changes: { name: string; value?: string | null }[] }>(request);
+    const { changes } = await readJsonBody<{ changes: { name: string; value?: string | null }[] }>(request);
     try {
       await environment.update(changes.map(({ name, value = null }): EnvironmentChange => ({ name, value })));
       return new Response(null, { status: 200 });
     } catch (error) {
       if (!(error instanceof Error) || "code" in error) throw error;
-      return failure(400, "InvalidEnvironmentVariable", error.message);
+      return errorResponse(400, "InvalidEnvironmentVariable", error.message);
     }
   };
   const list: Handler = async () =>
-    json({
+    jsonResponse({
       environmentVariables: Object.fromEntries((await environment.list()).map(({ name, value }) => [name, value])),
     });
-  const admins: Readonly<Record<string, Handler>> = {
+  const adminHandlers: Readonly<Record<string, Handler>> = {
     "POST /api/update_environment_variables": update,
     "POST /api/v1/update_environment_variables": update,
     "GET /api/v1/list_environment_variables": list,
-    "GET /api/v1/get_canonical_urls": async () => json({ convexCloudUrl: origins.cloud, convexSiteUrl: origins.site }),
+    "GET /api/v1/get_canonical_urls": async () =>
+      jsonResponse({ convexCloudUrl: origins.cloud, convexSiteUrl: origins.site }),
   };
 
   return async (request, url) => {
-    const admin = admins[`${request.method} ${url.pathname}`];
-    if (admin) return refused(request) ?? admin(request);
-    if (request.method !== "POST" || !Object.hasOwn(pushes, url.pathname)) return undefined;
+    const admin = adminHandlers[`${request.method} ${url.pathname}`];
+    if (admin) return checkAuthorization(request) ?? admin(request);
+    if (request.method !== "POST" || !Object.hasOwn(pushHandlers, url.pathname)) return undefined;
     try {
-      return await pushes[url.pathname](request);
+      return await pushHandlers[url.pathname](request);
     } catch (error) {
-      if (!(error instanceof BadPush)) throw error;
-      return failure(400, "InvalidPush", `Hit an error while pushing:\n${error.message}`);
+      if (!(error instanceof InvalidPushError)) throw error;
+      return errorResponse(400, "InvalidPush", `Hit an error while pushing:\n${error.message}`);
     }
   };
 }

@@ -1,51 +1,58 @@
 /** HTTP routing of the Convex double, with the routes for function calls, files and status. */
 import type { StorageFiles } from "../storage-files";
-import { BadCall, callFrom, type Caller } from "./calls";
+import { InvalidCallError, parseFunctionCall, type FunctionRunner } from "./calls";
 
 export type Route = (request: Request, url: URL) => Promise<Response | undefined> | Response | undefined;
 
-const KINDS = {
+const FUNCTION_KIND_BY_PATH = {
   "/api/query": "query",
   "/api/mutation": "mutation",
   "/api/action": "action",
   "/api/function": undefined,
 } as const;
 /** CORS headers that allow every origin, as the real backend does. */
-const CORS = {
+const CORS_HEADERS = {
   "access-control-allow-origin": "*",
   "access-control-allow-headers": "*",
   "access-control-allow-methods": "*",
 };
 
-export function json(value: unknown, status = 200): Response {
-  return new Response(JSON.stringify(value), { status, headers: { "content-type": "application/json", ...CORS } });
+export function jsonResponse(value: unknown, status = 200): Response {
+  return new Response(JSON.stringify(value), {
+    status,
+    headers: { "content-type": "application/json", ...CORS_HEADERS },
+  });
 }
 
-export function failure(status: number, code: string, message: string): Response {
-  return json({ code, message }, status);
+export function errorResponse(status: number, code: string, message: string): Response {
+  return jsonResponse({ code, message }, status);
 }
 
 /**
  * Returns the route that calls public functions. As in the real backend, an error thrown by a function has status 200.
  */
-export function callRoute(caller: Caller): Route {
+export function callRoute(caller: FunctionRunner): Route {
   return async (request, url) => {
-    if (request.method !== "POST" || !Object.hasOwn(KINDS, url.pathname)) return undefined;
+    if (request.method !== "POST" || !Object.hasOwn(FUNCTION_KIND_BY_PATH, url.pathname)) return undefined;
     const body: unknown = await request.json().catch(() => undefined);
     let call;
     try {
-      call = callFrom(body);
+      call = parseFunctionCall(body);
     } catch (error) {
-      if (error instanceof BadCall) return failure(400, "BadJsonBody", error.message);
+      if (error instanceof InvalidCallError) return errorResponse(400, "BadJsonBody", error.message);
       throw error;
     }
     try {
-      const value = await caller.call(call.path, call.args, KINDS[url.pathname as keyof typeof KINDS]);
-      return json({ status: "success", value: call.encode(value), logLines: [] });
+      const value = await caller.call(
+        call.path,
+        call.args,
+        FUNCTION_KIND_BY_PATH[url.pathname as keyof typeof FUNCTION_KIND_BY_PATH],
+      );
+      return jsonResponse({ status: "success", value: call.encode(value), logLines: [] });
     } catch (error) {
       if (!(error instanceof Error) || isUnavailable(error)) throw error;
       const message = `${error.name === "Error" ? "Uncaught Error" : error.name}: ${error.message}`;
-      return json({ status: "error", errorMessage: message, logLines: [] });
+      return jsonResponse({ status: "error", errorMessage: message, logLines: [] });
     }
   };
 }
@@ -61,27 +68,27 @@ function isUnavailable(error: Error): boolean {
 export function fileRoutes(files: StorageFiles): Route {
   return async (request, url) => {
     if (url.pathname === "/api/storage/upload" && request.method === "POST") {
-      if (!files.mayUpload(url.searchParams.get("token") ?? ""))
-        return failure(
+      if (!files.isValidUploadToken(url.searchParams.get("token") ?? ""))
+        return errorResponse(
           401,
           "StorageTokenInvalid",
           "the upload URL is not one of this backend's, or older than an hour: ask storage:generateUploadUrl for another",
         );
       const content = new Uint8Array(await request.arrayBuffer());
-      return json({
+      return jsonResponse({
         storageId: await files.store(content, request.headers.get("content-type") ?? "application/octet-stream"),
       });
     }
     const [, internalId] = /^\/api\/storage\/([0-9a-f-]{36})$/.exec(url.pathname) ?? [];
     if (!internalId || request.method !== "GET") return undefined;
     const file = await files.open(internalId);
-    if (!file) return failure(404, "FileNotFound", `no file ${internalId}`);
+    if (!file) return errorResponse(404, "FileNotFound", `no file ${internalId}`);
     const headers = {
       "content-type": file.contentType,
       "content-length": String(file.size),
       digest: `sha-256=${file.sha256}`,
       "cache-control": "private, max-age=2592000",
-      ...CORS,
+      ...CORS_HEADERS,
     };
     return new Response(file.stream, { headers });
   };
@@ -90,9 +97,9 @@ export function fileRoutes(files: StorageFiles): Route {
 /** Returns the route for /version (the health check), /instance_name, / and CORS preflight requests. */
 export function statusRoutes(instanceName: string, version: string): Route {
   const text = (content: string) =>
-    new Response(content, { headers: { "content-type": "text/plain; charset=utf-8", ...CORS } });
+    new Response(content, { headers: { "content-type": "text/plain; charset=utf-8", ...CORS_HEADERS } });
   return (request, url) => {
-    if (request.method === "OPTIONS") return new Response(null, { status: 204, headers: CORS });
+    if (request.method === "OPTIONS") return new Response(null, { status: 204, headers: CORS_HEADERS });
     if (request.method !== "GET") return undefined;
     if (url.pathname === "/version") return text(version);
     if (url.pathname === "/instance_name") return text(instanceName);
@@ -105,7 +112,7 @@ export function statusRoutes(instanceName: string, version: string): Route {
 }
 
 /** Tries each route in order and returns the first response. An uncaught error is logged and returned as 503. */
-export async function answer(
+export async function dispatchRequest(
   routes: readonly Route[],
   request: Request,
   log: (line: string) => void,
@@ -116,10 +123,10 @@ export async function answer(
       const response = await route(request, url);
       if (response) return response;
     }
-    return failure(404, "NotFound", `the Convex double has no ${request.method} ${url.pathname}`);
+    return errorResponse(404, "NotFound", `the Convex double has no ${request.method} ${url.pathname}`);
   } catch (error) {
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     log(`${request.method} ${url.pathname}: ${message}`);
-    return failure(503, "ServiceUnavailable", message);
+    return errorResponse(503, "ServiceUnavailable", message);
   }
 }

@@ -15,7 +15,7 @@ type ClientMessage =
       )[];
     };
 
-interface Version {
+interface StateVersion {
   readonly querySet: number;
   readonly identity: number;
   readonly ts: bigint;
@@ -25,28 +25,28 @@ interface Subscription {
   readonly path: string;
   readonly args: Fields;
   /** Last result sent to the client, as JSON, so that only changes are sent. */
-  told?: string;
+  lastSent?: string;
 }
 
-export interface SyncParts {
+export interface SyncDependencies {
   isAdmin(key: string): boolean;
   /** Runs a query. @param admin whether system queries are allowed */
   query(path: string, args: Fields, admin: boolean): Promise<Value>;
   send(message: object): void;
 }
 
-function wireVersion({ querySet, identity, ts }: Version) {
+function encodeStateVersion({ querySet, identity, ts }: StateVersion) {
   return { querySet, identity, ts: encodeInt64(ts) };
 }
 
 /** One client's WebSocket session. Messages are handled in order of arrival. */
 export class SyncSession {
-  private version: Version = { querySet: 0, identity: 0, ts: 0n };
+  private version: StateVersion = { querySet: 0, identity: 0, ts: 0n };
   private admin = false;
   private readonly subscriptions = new Map<number, Subscription>();
   private queue: Promise<void> = Promise.resolve();
 
-  constructor(private readonly parts: SyncParts) {}
+  constructor(private readonly parts: SyncDependencies) {}
 
   receive(text: string): Promise<void> {
     return this.enqueue(() => this.handle(JSON.parse(text) as ClientMessage));
@@ -55,8 +55,8 @@ export class SyncSession {
   /** Reruns the subscribed queries and sends the results that changed. */
   refresh(): Promise<void> {
     return this.enqueue(async () => {
-      const modifications = await this.changes();
-      if (modifications.length > 0) this.transition({}, modifications);
+      const modifications = await this.collectChangedResults();
+      if (modifications.length > 0) this.sendTransition({}, modifications);
     });
   }
 
@@ -69,13 +69,13 @@ export class SyncSession {
     return this.queue;
   }
 
-  private transition(change: Partial<Version>, modifications: readonly object[]): void {
+  private sendTransition(change: Partial<StateVersion>, modifications: readonly object[]): void {
     const now = BigInt(Date.now()) * 1_000_000n;
     const next = { ...this.version, ...change, ts: now > this.version.ts ? now : this.version.ts + 1n };
     this.parts.send({
       type: "Transition",
-      startVersion: wireVersion(this.version),
-      endVersion: wireVersion(next),
+      startVersion: encodeStateVersion(this.version),
+      endVersion: encodeStateVersion(next),
       modifications,
     });
     this.version = next;
@@ -87,7 +87,7 @@ export class SyncSession {
       this.admin = message.tokenType === "Admin" && this.parts.isAdmin(message.value ?? "");
       if (message.tokenType !== "None" && !this.admin)
         throw new Error("BadAdminKey: The provided admin key was invalid for this instance");
-      this.transition({ identity: message.baseVersion + 1 }, []);
+      this.sendTransition({ identity: message.baseVersion + 1 }, []);
     } else if (message.type === "ModifyQuerySet") {
       const removed: object[] = [];
       for (const change of message.modifications) {
@@ -99,7 +99,7 @@ export class SyncSession {
           this.subscriptions.set(change.queryId, { path: change.udfPath, args: isFields(args) ? args : {} });
         }
       }
-      this.transition({ querySet: message.newVersion }, [...removed, ...(await this.changes())]);
+      this.sendTransition({ querySet: message.newVersion }, [...removed, ...(await this.collectChangedResults())]);
     } else {
       throw new Error(
         `the Convex double's websocket serves queries only: use POST /api/mutation or /api/action (got ${JSON.stringify((message as { type?: unknown }).type)})`,
@@ -107,7 +107,7 @@ export class SyncSession {
     }
   }
 
-  private async changes(): Promise<object[]> {
+  private async collectChangedResults(): Promise<object[]> {
     const changes: object[] = [];
     for (const [queryId, subscription] of this.subscriptions) {
       const common = { queryId, logLines: [], journal: null };
@@ -120,9 +120,9 @@ export class SyncSession {
           errorData: null,
         }),
       );
-      const told = JSON.stringify(change);
-      if (told === subscription.told) continue;
-      subscription.told = told;
+      const serialized = JSON.stringify(change);
+      if (serialized === subscription.lastSent) continue;
+      subscription.lastSent = serialized;
       changes.push(change);
     }
     return changes;

@@ -3,18 +3,18 @@ import type { Deployments } from "../deploy/deployments";
 import type { EnvironmentVariables } from "../deploy/environment";
 import { FUNCTIONS } from "../functions/registry";
 import { STORAGE_TABLE } from "../schema";
-import { fileEntry } from "../storage-files";
+import { parseFileEntry } from "../storage-files";
 import type { DocumentStore } from "../store/store";
-import type { Exports } from "../transfer/export";
-import type { ImportRecord, Imports } from "../transfer/imports";
-import { fieldsOf, type StoredDocument } from "../values/document";
+import type { ExportService } from "../transfer/export";
+import type { ImportRecord, ImportQueue } from "../transfer/import-queue";
+import { parseDocumentFields, type StoredDocument } from "../values/document";
 import type { Fields, Value } from "../values/value";
 import { schemaJson } from "./deploy";
 
-export interface SystemParts {
+export interface SystemQueryContext {
   readonly store: DocumentStore;
-  readonly exports: Exports;
-  readonly imports: Imports;
+  readonly exports: ExportService;
+  readonly imports: ImportQueue;
   readonly deployments: Deployments;
   readonly environment: EnvironmentVariables;
   /** Public URL of the instance. */
@@ -35,8 +35,9 @@ export class SystemUnavailable extends Error {
 }
 
 /** Formats an import as `queryImport` returns it, but without the real backend's per-table checkpoints. */
-function importValue({ id, requested, mode, state }: ImportRecord): Fields {
-  const told = state.state === "completed" ? { ...state, num_rows_written: BigInt(state.num_rows_written) } : state;
+function serializeImport({ id, requested, mode, state }: ImportRecord): Fields {
+  const encodedState =
+    state.state === "completed" ? { ...state, num_rows_written: BigInt(state.num_rows_written) } : state;
   return {
     _id: id,
     _creationTime: requested,
@@ -44,11 +45,11 @@ function importValue({ id, requested, mode, state }: ImportRecord): Fields {
     format: { format: "zip" },
     mode,
     requestor: { type: "snapshotImport" },
-    state: { ...told } as Fields,
+    state: { ...encodedState } as Fields,
   };
 }
 
-function exportValue(exports: Exports): Value {
+function serializeLatestExport(exports: ExportService): Value {
   const latest = exports.latest;
   if (!latest) return null;
   if (latest.state !== "completed") return { state: latest.state, start_ts: BigInt(latest.start_ts) };
@@ -61,19 +62,19 @@ function exportValue(exports: Exports): Value {
 }
 
 /** Maximum number of documents per page of a query result. */
-const MAX_PAGE = 10_000;
+const MAX_PAGE_SIZE = 10_000;
 
 /**
  * Returns a document's client-visible fields. For file metadata, the size becomes a float and object keys are omitted.
  */
 function publicDocument(table: string, document: StoredDocument): Fields {
-  if (table !== STORAGE_TABLE) return fieldsOf(document);
-  const { contentType, sha256, size } = fileEntry(fieldsOf(document));
+  if (table !== STORAGE_TABLE) return parseDocumentFields(document);
+  const { contentType, sha256, size } = parseFileEntry(parseDocumentFields(document));
   return { _id: document.id, _creationTime: document.creationTime, contentType, sha256, size };
 }
 
 /** Returns a page of a table. The cursor encodes the last document's creation time and id. */
-async function tableData({ store }: SystemParts, args: Fields): Promise<Value> {
+async function readTablePage({ store }: SystemQueryContext, args: Fields): Promise<Value> {
   const {
     table,
     order = "asc",
@@ -81,7 +82,7 @@ async function tableData({ store }: SystemParts, args: Fields): Promise<Value> {
   } = args as { table: string; order?: "asc" | "desc"; paginationOpts: { cursor: string | null; numItems: number } };
   const [creationTime, id] =
     paginationOpts.cursor === null ? [] : (JSON.parse(paginationOpts.cursor) as [number, string]);
-  const limit = Math.min(paginationOpts.numItems, MAX_PAGE);
+  const limit = Math.min(paginationOpts.numItems, MAX_PAGE_SIZE);
   const found = await store.page(table, {
     order,
     limit,
@@ -96,10 +97,10 @@ async function tableData({ store }: SystemParts, args: Fields): Promise<Value> {
 }
 
 /** Lists the double's functions whose modules are deployed. Argument and return types are reported as "any". */
-function functionSpecs({ deployments }: SystemParts): Value {
+function listFunctionSpecs({ deployments }: SystemQueryContext): Value {
   const kinds = { query: "Query", mutation: "Mutation", action: "Action" } as const;
-  const there = Object.entries(FUNCTIONS).filter(([path]) => deployments.has(path));
-  return there.map(([path, { kind }]) => ({
+  const deployed = Object.entries(FUNCTIONS).filter(([path]) => deployments.isDeployed(path));
+  return deployed.map(([path, { kind }]) => ({
     identifier: path.replace(":", ".js:"),
     functionType: kinds[kind],
     visibility: { kind: "public" },
@@ -108,13 +109,13 @@ function functionSpecs({ deployments }: SystemParts): Value {
   }));
 }
 
-function count({ store, countsFrom }: SystemParts, table: string): Promise<number> {
+function countDocuments({ store, countsFrom }: SystemQueryContext, table: string): Promise<number> {
   if (Date.now() < countsFrom)
     throw new SystemUnavailable("TableSummariesUnavailable", "Table summary unavailable (still bootstrapping)");
   return store.count(table);
 }
 
-const QUERIES: Readonly<Record<string, (parts: SystemParts, args: Fields) => Value | Promise<Value>>> = {
+const QUERIES: Readonly<Record<string, (parts: SystemQueryContext, args: Fields) => Value | Promise<Value>>> = {
   "_system/cli/tables": ({ store }) => {
     const names = store
       .tables()
@@ -122,9 +123,9 @@ const QUERIES: Readonly<Record<string, (parts: SystemParts, args: Fields) => Val
       .filter((name) => !name.startsWith("_"));
     return { page: names.map((name) => ({ name })), isDone: true, continueCursor: "end" };
   },
-  "_system/cli/tableSize": (parts, args) => count(parts, args.tableName as string),
-  "_system/cli/tableData": tableData,
-  "_system/cli/modules:apiSpec": functionSpecs,
+  "_system/cli/tableSize": (parts, args) => countDocuments(parts, args.tableName as string),
+  "_system/cli/tableData": readTablePage,
+  "_system/cli/modules:apiSpec": listFunctionSpecs,
   "_system/frontend/getSchemas": ({ deployments }) => {
     const { declared } = deployments.latest ?? {};
     return declared
@@ -135,16 +136,16 @@ const QUERIES: Readonly<Record<string, (parts: SystemParts, args: Fields) => Val
   "_system/cli/queryEnvironmentVariables": ({ environment }) => environment.list(),
   "_system/cli/queryEnvironmentVariables:get": async ({ environment }, args) =>
     (await environment.list()).find(({ name }) => name === args.name) ?? null,
-  "_system/cli/exports:getLatest": ({ exports }) => exportValue(exports),
-  "_system/cli/queryImport:list": ({ imports }) => imports.list().map(importValue),
+  "_system/cli/exports:getLatest": ({ exports }) => serializeLatestExport(exports),
+  "_system/cli/queryImport:list": ({ imports }) => imports.list().map(serializeImport),
   "_system/cli/queryImport": ({ imports }, args) => {
     const record = imports.get(args.importId as string);
-    return record ? importValue(record) : null;
+    return record ? serializeImport(record) : null;
   },
 };
 
 /** Runs a system query by path. @throws Error if the query is unknown */
-export async function systemQuery(parts: SystemParts, path: string, args: Fields): Promise<Value> {
+export async function runSystemQuery(parts: SystemQueryContext, path: string, args: Fields): Promise<Value> {
   const name = path.replace(/\.js(?=:|$)/, "").replace(/:default$/, "");
   if (!Object.hasOwn(QUERIES, name))
     throw new Error(`Could not find system query '${path}'. The Convex double has ${Object.keys(QUERIES).join(", ")}.`);

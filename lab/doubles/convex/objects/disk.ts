@@ -3,21 +3,21 @@ import { createReadStream, createWriteStream, mkdirSync } from "node:fs";
 import { open, rename, rm, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
-import type { Bucket, Objects } from "./objects";
+import type { Bucket, ObjectStore } from "./object-store";
 
 /** @param folder root folder, created if it is missing */
-export function diskObjects(folder: string): Objects {
+export function createDiskObjectStore(folder: string): ObjectStore {
   const path = (bucket: Bucket, key: string) => join(folder, bucket, key);
-  const prepared = (bucket: Bucket, key: string) => {
+  const ensureParentFolder = (bucket: Bucket, key: string) => {
     const target = path(bucket, key);
     mkdirSync(dirname(target), { recursive: true });
     return target;
   };
   return {
     kind: "local",
-    put: (bucket, key, content) => writeFile(prepared(bucket, key), content),
+    put: (bucket, key, content) => writeFile(ensureParentFolder(bucket, key), content),
     sink(bucket, key) {
-      const target = prepared(bucket, key);
+      const target = ensureParentFolder(bucket, key);
       const stream = createWriteStream(`${target}.part`);
       return {
         write: (chunk) =>

@@ -1,6 +1,6 @@
 /** Object store in S3, with path-style URLs. Like the real backend, it does not create buckets. */
 import { S3Client } from "bun";
-import type { Bucket, Objects } from "./objects";
+import type { Bucket, ObjectStore } from "./object-store";
 
 export interface S3Settings {
   readonly endpoint: string;
@@ -14,7 +14,7 @@ export interface S3Settings {
 const PART_SIZE = 5 * 1024 * 1024;
 
 /** @param prefix prepended to every key, so that instances can share buckets */
-export function s3Objects(settings: S3Settings, prefix: string): Objects {
+export function createS3ObjectStore(settings: S3Settings, prefix: string): ObjectStore {
   const { endpoint, region, accessKeyId, secretAccessKey } = settings;
   const client = new S3Client({ endpoint, region, accessKeyId, secretAccessKey, virtualHostedStyle: false });
   const file = (bucket: Bucket, key: string, type?: string) =>

@@ -17,14 +17,14 @@ export interface IndexRange {
   readonly limit?: number;
 }
 
-export interface Reader {
+export interface DocumentReader {
   range(query: IndexRange): Promise<StoredDocument[]>;
   /** Yields a table's documents that match `equal`, oldest first. A missing table yields nothing. */
   scan(table: string, equal?: readonly (readonly [field: string, value: string])[]): AsyncIterable<StoredDocument>;
   get(table: string, id: string): Promise<StoredDocument | undefined>;
 }
 
-export interface Writer extends Reader {
+export interface DocumentWriter extends DocumentReader {
   insert(table: string, rows: readonly Fields[]): Promise<StoredDocument[]>;
   patch(
     table: string,

@@ -12,19 +12,19 @@ export class LeaseLost extends Error {
 /**
  * Returns the Unix time in microseconds. The real backend uses nanoseconds, which exceed JavaScript's safe integers.
  */
-const microseconds = (): bigint => BigInt(Math.round((performance.timeOrigin + performance.now()) * 1_000));
+const nowMicroseconds = (): bigint => BigInt(Math.round((performance.timeOrigin + performance.now()) * 1_000));
 
 export class Lease {
   private constructor(
     private readonly number: bigint,
-    private readonly shared: string,
+    private readonly lockClause: string,
   ) {}
 
   /**
    * Acquires the lease from its current holder, after that holder's writes in flight have finished.
    * @throws Error if this machine's clock is behind the last holder's timestamp; retry once it has caught up
    */
-  static async take(db: Database, now = microseconds()): Promise<Lease> {
+  static async acquire(db: Database, now = nowMicroseconds()): Promise<Lease> {
     const number = await db.transaction(async (sql) => {
       await sql.all(
         "CREATE TABLE IF NOT EXISTS lease (one integer PRIMARY KEY CHECK (one = 1), number bigint NOT NULL)",
@@ -40,8 +40,8 @@ export class Lease {
   }
 
   /** Verifies that this backend holds the lease, and locks it for the transaction. @throws LeaseLost */
-  async hold(sql: Sql): Promise<void> {
-    const [row] = await sql.all(`SELECT number FROM lease${this.shared}`);
+  async assertHeld(sql: Sql): Promise<void> {
+    const [row] = await sql.all(`SELECT number FROM lease${this.lockClause}`);
     if (BigInt(row.number as string | number) !== this.number)
       throw new LeaseLost(`lease ${this.number} of this backend was taken by a newer one (${String(row.number)})`);
   }

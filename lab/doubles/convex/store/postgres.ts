@@ -5,18 +5,18 @@ import type { Database, Dialect, Param, Row, Sql } from "./sql";
 const dialect: Dialect = {
   json: "json",
   text: (column) => `${column}::text`,
-  bytewise: 'COLLATE "C"',
+  bytewiseCollation: 'COLLATE "C"',
   float: "float8",
-  triples: (param) =>
+  expandTriples: (param) =>
     `(SELECT r->>0 AS a, (r->>1)::float8 AS b, (r->>2)::json AS c FROM json_array_elements(${param}::text::json) AS r)`,
-  strings: (param) => `SELECT json_array_elements_text(${param}::text::json)`,
+  selectStrings: (param) => `SELECT json_array_elements_text(${param}::text::json)`,
 };
 
-interface Runner {
+interface StatementRunner {
   unsafe(text: string, params?: unknown[]): PromiseLike<unknown>;
 }
 
-const statements = (runner: Runner): Sql => ({
+const createSqlAdapter = (runner: StatementRunner): Sql => ({
   all: async (text: string, params: readonly Param[] = []) => [
     ...((await runner.unsafe(text, [...params])) as Iterable<Row>),
   ],
@@ -40,10 +40,10 @@ export function openPostgres({ url, maxConnections, tls }: PostgresSettings): Da
   } as ConstructorParameters<typeof SQL>[0]);
   return {
     dialect,
-    reads: statements(pool),
-    transaction: (run) => pool.begin((tx) => run(statements(tx))) as Promise<never>,
+    reads: createSqlAdapter(pool),
+    transaction: (run) => pool.begin((tx) => run(createSqlAdapter(tx))) as Promise<never>,
     snapshot: (run) =>
-      pool.begin("isolation level repeatable read read only", (tx) => run(statements(tx))) as Promise<never>,
+      pool.begin("isolation level repeatable read read only", (tx) => run(createSqlAdapter(tx))) as Promise<never>,
     close: () => pool.close({ timeout: 5 }),
   };
 }

@@ -14,13 +14,13 @@ export interface Dialect {
   /** Returns an expression that casts a JSON column to text. */
   text(column: string): string;
   /** Collation clause for bytewise comparison, which is how Convex orders strings. */
-  readonly bytewise: string;
+  readonly bytewiseCollation: string;
   /** Type of a float column. */
   readonly float: string;
   /** Returns a FROM item that expands a JSON array of triples into the columns a (text), b (float) and c (json). */
-  triples(param: string): string;
+  expandTriples(param: string): string;
   /** Returns a SELECT that yields each string of a JSON array. */
-  strings(param: string): string;
+  selectStrings(param: string): string;
 }
 
 export interface Database {

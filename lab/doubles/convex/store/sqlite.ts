@@ -5,14 +5,14 @@ import type { Database, Dialect, Param, Row, Sql } from "./sql";
 const dialect: Dialect = {
   json: "text",
   text: (column) => column,
-  bytewise: "",
+  bytewiseCollation: "",
   float: "real",
-  triples: (param) =>
+  expandTriples: (param) =>
     `(SELECT json_extract(value, '$[0]') AS a, json_extract(value, '$[1]') AS b, json_extract(value, '$[2]') AS c FROM json_each(${param}))`,
-  strings: (param) => `SELECT value FROM json_each(${param})`,
+  selectStrings: (param) => `SELECT value FROM json_each(${param})`,
 };
 
-const statements = (file: SQL): Sql => ({
+const createSqlAdapter = (file: SQL): Sql => ({
   all: async (text: string, params: readonly Param[] = []) => [
     ...((await file.unsafe(text.replace(/\$(\d+)/g, "?$1"), [...params])) as Iterable<Row>),
   ],
@@ -30,12 +30,12 @@ export async function openSqlite(path: string): Promise<Database> {
   let queue: Promise<unknown> = Promise.resolve();
   return {
     dialect,
-    reads: statements(reader),
+    reads: createSqlAdapter(reader),
     transaction<T>(run: (sql: Sql) => Promise<T>): Promise<T> {
       const turn = queue.then(async () => {
         await writer.unsafe("BEGIN IMMEDIATE");
         try {
-          const result = await run(statements(writer));
+          const result = await run(createSqlAdapter(writer));
           await writer.unsafe("COMMIT");
           return result;
         } catch (error) {
@@ -50,7 +50,7 @@ export async function openSqlite(path: string): Promise<Database> {
       const file = await open();
       try {
         await file.unsafe("BEGIN");
-        return await run(statements(file));
+        return await run(createSqlAdapter(file));
       } finally {
         await file.close();
       }

@@ -1,28 +1,28 @@
 /** The Convex double's document store, persisted in a SQL database. */
 import { INDEXES, STORAGE_TABLE } from "../schema";
-import { newDocument, patched, type StoredDocument } from "../values/document";
-import { Batches } from "./batches";
-import type { IndexRange, Reader, Writer } from "./documents";
+import { newDocument, patchDocument, type StoredDocument } from "../values/document";
+import { MutationBatcher } from "./mutation-batcher";
+import type { IndexRange, DocumentReader, DocumentWriter } from "./documents";
 import { Lease } from "./lease";
 import type { Database, Sql } from "./sql";
-import { Relation, type Page, type Table } from "./tables";
-import { Turns } from "./turns";
+import { Relation, type PageRequest, type Table } from "./tables";
+import { TableLocks } from "./table-locks";
 
 /** First number that Convex assigns to a user table. System tables have lower numbers. */
 const FIRST_TABLE_NUMBER = 10_001;
-const FIRST_SYSTEM_NUMBER = 1;
+const FIRST_SYSTEM_TABLE_NUMBER = 1;
 
 /** A SQL relation that does not back a Convex table yet, or no longer does. It is dropped at the next start. */
 export interface StagedTable {
   readonly name: string;
   readonly relation: number;
 }
-const STAGED = "staged:";
+const STAGED_KEY_PREFIX = "staged:";
 
 export class DocumentStore {
-  private readonly turns = new Turns();
-  private readonly batches = new Batches(
-    (tables, run) => this.turns.inTurn(tables, run),
+  private readonly locks = new TableLocks();
+  private readonly batches = new MutationBatcher(
+    (tables, run) => this.locks.serialized(tables, run),
     (run) => this.write((sql) => run(this.writer(sql))),
   );
   private tablesByName = new Map<string, Table>();
@@ -30,15 +30,15 @@ export class DocumentStore {
   private constructor(
     private readonly db: Database,
     private readonly lease: Lease,
-    private readonly lost: (error: Error) => void,
+    private readonly onLeaseLost: (error: Error) => void,
   ) {}
 
   /**
    * Acquires the lease, creates missing tables and returns the store.
    * @param onLeaseLost called on the first write after another backend has acquired the lease
    */
-  static async open(db: Database, lost: (error: Error) => void): Promise<DocumentStore> {
-    const store = new DocumentStore(db, await Lease.take(db), lost);
+  static async open(db: Database, onLeaseLost: (error: Error) => void): Promise<DocumentStore> {
+    const store = new DocumentStore(db, await Lease.acquire(db), onLeaseLost);
     await store.write(async (sql) => {
       await sql.all(
         "CREATE TABLE IF NOT EXISTS tables (name text PRIMARY KEY, number integer NOT NULL, relation integer NOT NULL UNIQUE)",
@@ -47,7 +47,7 @@ export class DocumentStore {
     });
     await store.load();
     await store.dropStaged();
-    await store.ensure([STORAGE_TABLE, ...Object.keys(INDEXES)]);
+    await store.ensureTables([STORAGE_TABLE, ...Object.keys(INDEXES)]);
     return store;
   }
 
@@ -65,11 +65,11 @@ export class DocumentStore {
   private async write<T>(run: (sql: Sql) => Promise<T>): Promise<T> {
     try {
       return await this.db.transaction(async (sql) => {
-        await this.lease.hold(sql);
+        await this.lease.assertHeld(sql);
         return run(sql);
       });
     } catch (error) {
-      if (error instanceof Error && error.name === "LeaseLost") this.lost(error);
+      if (error instanceof Error && error.name === "LeaseLost") this.onLeaseLost(error);
       throw error;
     }
   }
@@ -81,19 +81,19 @@ export class DocumentStore {
 
   /** Creates the tables that do not exist yet, as deploying a schema does. */
   make(names: readonly string[]): Promise<void> {
-    return this.ensure(names);
+    return this.ensureTables(names);
   }
 
   /** Creates the tables that do not exist yet. */
-  private async ensure(names: readonly string[]): Promise<void> {
+  private async ensureTables(names: readonly string[]): Promise<void> {
     if (names.every((name) => this.tablesByName.has(name))) return;
-    await this.turns.inTurn(["tables"], async () => {
+    await this.locks.serialized(["tables"], async () => {
       for (const name of names) {
         if (this.tablesByName.has(name)) continue;
         const table = await this.write(async (sql) => {
-          const made = { name, number: this.freeNumber(name), relation: await this.newRelation(sql) };
-          await new Relation(sql, this.db.dialect, made.relation).index(name);
-          await this.use(sql, made);
+          const made = { name, number: this.nextFreeTableNumber(name), relation: await this.newRelation(sql) };
+          await new Relation(sql, this.db.dialect, made.relation).createIndexes(name);
+          await this.attachRelation(sql, made);
           return made;
         });
         this.tablesByName.set(name, table);
@@ -101,19 +101,22 @@ export class DocumentStore {
     });
   }
 
-  private freeNumber(name: string, taken: readonly number[] = this.tables().map((table) => table.number)): number {
-    let number = name.startsWith("_") ? FIRST_SYSTEM_NUMBER : FIRST_TABLE_NUMBER;
+  private nextFreeTableNumber(
+    name: string,
+    taken: readonly number[] = this.tables().map((table) => table.number),
+  ): number {
+    let number = name.startsWith("_") ? FIRST_SYSTEM_TABLE_NUMBER : FIRST_TABLE_NUMBER;
     while (taken.includes(number)) number++;
     return number;
   }
 
   /** Makes a relation the table's current storage, and recreates the view convex_<table> for inspection with psql. */
-  private async use(sql: Sql, { name, number, relation }: Table): Promise<void> {
+  private async attachRelation(sql: Sql, { name, number, relation }: Table): Promise<void> {
     await sql.all(
       "INSERT INTO tables VALUES ($1, $2, $3) ON CONFLICT (name) DO UPDATE SET number = excluded.number, relation = excluded.relation",
       [name, number, relation],
     );
-    await sql.all("DELETE FROM facts WHERE name = $1", [`${STAGED}${relation}`]);
+    await sql.all("DELETE FROM facts WHERE name = $1", [`${STAGED_KEY_PREFIX}${relation}`]);
     await sql.all(`DROP VIEW IF EXISTS "convex_${name}"`);
     await sql.all(`CREATE VIEW "convex_${name}" AS SELECT id, creation_time, doc FROM documents_${relation}`);
   }
@@ -132,15 +135,15 @@ export class DocumentStore {
     return table && new Relation(sql, this.db.dialect, table.relation);
   }
 
-  private reader(sql: Sql): Reader {
+  private reader(sql: Sql): DocumentReader {
     return {
       range: async (query: IndexRange) => (await this.relation(sql, query.table)?.range(query)) ?? [],
-      scan: (table, equal) => this.relation(sql, table)?.scan(equal) ?? none(),
+      scan: (table, equal) => this.relation(sql, table)?.scan(equal) ?? noDocuments(),
       get: async (table, id) => this.relation(sql, table)?.get(id),
     };
   }
 
-  private writer(sql: Sql): Writer {
+  private writer(sql: Sql): DocumentWriter {
     const relation = (name: string) => {
       const found = this.relation(sql, name);
       if (!found) throw new Error(`table ${name} was not announced by the mutation that writes it`);
@@ -154,23 +157,23 @@ export class DocumentStore {
         return documents;
       },
       async patch(table, changes) {
-        await relation(table).replace(changes.map(({ document, fields }) => patched(document, fields)));
+        await relation(table).replace(changes.map(({ document, fields }) => patchDocument(document, fields)));
       },
       remove: (table, ids) => relation(table).remove(ids),
     };
   }
 
-  query<T>(run: (db: Reader) => Promise<T>): Promise<T> {
-    return this.turns.shared(() => run(this.reader(this.db.reads)));
+  query<T>(run: (db: DocumentReader) => Promise<T>): Promise<T> {
+    return this.locks.shared(() => run(this.reader(this.db.reads)));
   }
 
   /**
    * Runs a mutation in a transaction.
    * @param tables the tables that it writes; mutations of the same table are serialized
    */
-  async mutate<T>(tables: readonly string[], run: (db: Writer) => Promise<T>): Promise<T> {
+  async mutate<T>(tables: readonly string[], run: (db: DocumentWriter) => Promise<T>): Promise<T> {
     for (;;) {
-      await this.ensure(tables);
+      await this.ensureTables(tables);
       const done = await this.batches.add(tables, async (db) => {
         // An import may have dropped a table while the mutation was queued. In that case, recreate it and retry.
         return tables.some((name) => !this.tablesByName.has(name)) ? undefined : { result: await run(db) };
@@ -180,19 +183,19 @@ export class DocumentStore {
   }
 
   async count(table: string): Promise<number> {
-    return this.turns.shared(async () => (await this.relation(this.db.reads, table)?.count()) ?? 0);
+    return this.locks.shared(async () => (await this.relation(this.db.reads, table)?.count()) ?? 0);
   }
 
   /** Returns a page of a table's documents in creation order, or an empty array if the table does not exist. */
-  async page(table: string, page: Page): Promise<StoredDocument[]> {
-    return this.turns.shared(async () => (await this.relation(this.db.reads, table)?.page(page)) ?? []);
+  async page(table: string, page: PageRequest): Promise<StoredDocument[]> {
+    return this.locks.shared(async () => (await this.relation(this.db.reads, table)?.page(page)) ?? []);
   }
 
   /** Creates a relation for a table's new content, which is invisible until `swap`. */
   stage(name: string): Promise<StagedTable> {
     return this.write(async (sql) => {
       const relation = await this.newRelation(sql);
-      await sql.all("INSERT INTO facts VALUES ($1, $2)", [`${STAGED}${relation}`, name]);
+      await sql.all("INSERT INTO facts VALUES ($1, $2)", [`${STAGED_KEY_PREFIX}${relation}`, name]);
       return { name, relation };
     });
   }
@@ -204,13 +207,13 @@ export class DocumentStore {
 
   /** Builds the indexes of a staged table after it has been filled. */
   async finish({ name, relation }: StagedTable): Promise<void> {
-    await this.write((sql) => new Relation(sql, this.db.dialect, relation).index(name));
+    await this.write((sql) => new Relation(sql, this.db.dialect, relation).createIndexes(name));
   }
 
   /** Inserts documents unchanged into a live table. */
   async append(table: string, documents: readonly StoredDocument[]): Promise<void> {
-    await this.ensure([table]);
-    await this.turns.inTurn([table], () => this.write(async (sql) => this.relation(sql, table)!.insert(documents)));
+    await this.ensureTables([table]);
+    await this.locks.serialized([table], () => this.write(async (sql) => this.relation(sql, table)!.insert(documents)));
   }
 
   /**
@@ -223,27 +226,27 @@ export class DocumentStore {
     numbers: ReadonlyMap<string, number>,
     remove: readonly string[],
   ): Promise<void> {
-    await this.turns.alone(async () => {
+    await this.locks.exclusive(async () => {
       await this.write(async (sql) => {
-        const gone = [...staged.map(({ name }) => name), ...remove].flatMap(
+        const replacedTables = [...staged.map(({ name }) => name), ...remove].flatMap(
           (name) => this.tablesByName.get(name) ?? [],
         );
-        for (const { name, relation } of gone) {
+        for (const { name, relation } of replacedTables) {
           await sql.all(`DROP VIEW IF EXISTS "convex_${name}"`);
           await sql.all("DELETE FROM tables WHERE name = $1", [name]);
-          await sql.all("INSERT INTO facts VALUES ($1, $2)", [`${STAGED}${relation}`, name]);
+          await sql.all("INSERT INTO facts VALUES ($1, $2)", [`${STAGED_KEY_PREFIX}${relation}`, name]);
         }
         const taken = this.tables()
-          .filter((table) => !gone.includes(table))
+          .filter((table) => !replacedTables.includes(table))
           .map(({ number }) => number);
         for (const { name, relation } of staged) {
           const wanted = numbers.get(name);
           const number =
             wanted !== undefined && !taken.includes(wanted)
               ? wanted
-              : this.freeNumber(name, [...taken, ...numbers.values()]);
+              : this.nextFreeTableNumber(name, [...taken, ...numbers.values()]);
           taken.push(number);
-          await this.use(sql, { name, number, relation });
+          await this.attachRelation(sql, { name, number, relation });
         }
       });
       await this.load();
@@ -253,11 +256,11 @@ export class DocumentStore {
 
   /** Drops the relations that no table uses, after any exports that still read them have finished. */
   async dropStaged(): Promise<void> {
-    const rows = await this.db.reads.all(`SELECT name FROM facts WHERE name LIKE '${STAGED}%'`);
+    const rows = await this.db.reads.all(`SELECT name FROM facts WHERE name LIKE '${STAGED_KEY_PREFIX}%'`);
     for (const row of rows) {
       const name = row.name as string;
       await this.write(async (sql) => {
-        await new Relation(sql, this.db.dialect, Number(name.slice(STAGED.length))).drop();
+        await new Relation(sql, this.db.dialect, Number(name.slice(STAGED_KEY_PREFIX.length))).drop();
         await sql.all("DELETE FROM facts WHERE name = $1", [name]);
       });
     }
@@ -313,4 +316,4 @@ export class DocumentStore {
   }
 }
 
-async function* none(): AsyncGenerator<StoredDocument> {}
+async function* noDocuments(): AsyncGenerator<StoredDocument> {}

@@ -15,7 +15,7 @@ export interface Table {
 }
 
 /** Selects a page of documents in creation order. */
-export interface Page {
+export interface PageRequest {
   readonly order: "asc" | "desc";
   readonly limit: number;
   /** Document after which the page starts. @default the start of the table */
@@ -23,11 +23,11 @@ export interface Page {
 }
 
 /** Documents per query of a scan: enough to amortize the round trip, and few enough to keep memory use constant. */
-const PAGE = 1000;
+const SCAN_PAGE_SIZE = 1000;
 
-const literal = (text: string) => `'${text.replaceAll("'", "''")}'`;
+const quoteSqlString = (text: string) => `'${text.replaceAll("'", "''")}'`;
 
-function document(row: Row): StoredDocument {
+function rowToDocument(row: Row): StoredDocument {
   return { id: row.id as string, creationTime: Number(row.creation_time), text: row.doc as string };
 }
 
@@ -43,8 +43,8 @@ export class Relation {
     this.columns = `id, creation_time, ${dialect.text("doc")} AS doc`;
   }
 
-  private field(name: string): string {
-    return `((doc->>${literal(name)}) ${this.dialect.bytewise})`;
+  private fieldExpression(name: string): string {
+    return `((doc->>${quoteSqlString(name)}) ${this.dialect.bytewiseCollation})`;
   }
 
   async create(): Promise<void> {
@@ -58,12 +58,12 @@ export class Relation {
    * Creates the schema's indexes for `table`, plus indexes on creation time and id. Bulk loading is several times
    * faster without them: ids are random, so every row costs a disk read once their index outgrows memory.
    */
-  async index(table: string): Promise<void> {
+  async createIndexes(table: string): Promise<void> {
     await this.sql.all(`CREATE UNIQUE INDEX ${this.name}_id ON ${this.name} (id)`);
     const indexes = Object.hasOwn(INDEXES, table) ? Object.values(INDEXES[table]) : [];
     for (const [i, fields] of [...indexes, []].entries()) {
       await this.sql.all(
-        `CREATE INDEX ${this.name}_${i} ON ${this.name} (${[...fields.map((field) => this.field(field)), "creation_time", "id"].join(", ")})`,
+        `CREATE INDEX ${this.name}_${i} ON ${this.name} (${[...fields.map((field) => this.fieldExpression(field)), "creation_time", "id"].join(", ")})`,
       );
     }
   }
@@ -76,20 +76,22 @@ export class Relation {
     const params: Param[] = [];
     const param = (value: string) => `$${params.push(value)}`;
     const conditions = equal.map(([field, value]) =>
-      value === null ? `${this.field(field)} IS NULL` : `${this.field(field)} = ${param(value)}`,
+      value === null ? `${this.fieldExpression(field)} IS NULL` : `${this.fieldExpression(field)} = ${param(value)}`,
     );
-    if (by?.from !== undefined) conditions.push(`${this.field(by.field)} >= ${param(by.from)}`);
-    if (by?.to !== undefined) conditions.push(`${this.field(by.field)} <= ${param(by.to)}`);
+    if (by?.from !== undefined) conditions.push(`${this.fieldExpression(by.field)} >= ${param(by.from)}`);
+    if (by?.to !== undefined) conditions.push(`${this.fieldExpression(by.field)} <= ${param(by.to)}`);
     const where = conditions.length > 0 ? ` WHERE ${conditions.join(" AND ")}` : "";
     const direction = order.toUpperCase();
     // Missing values come first in Convex; NULLS FIRST on ascending, LAST on descending.
-    const keys = [...(by ? [this.field(by.field)] : []), "creation_time", "id"].map((key) => `${key} ${direction}`);
+    const keys = [...(by ? [this.fieldExpression(by.field)] : []), "creation_time", "id"].map(
+      (key) => `${key} ${direction}`,
+    );
     const last = limit === undefined ? "" : ` LIMIT ${Math.max(0, Math.floor(limit))}`;
     const rows = await this.sql.all(
       `SELECT ${this.columns} FROM ${this.name}${where} ORDER BY ${keys.join(", ")}${last}`,
       params,
     );
-    return rows.map(document);
+    return rows.map(rowToDocument);
   }
 
   /** Yields the matching documents oldest first, fetching one page at a time. */
@@ -97,34 +99,34 @@ export class Relation {
     let after: StoredDocument | undefined;
     for (;;) {
       const params: Param[] = [];
-      const conditions = equal.map(([field, value]) => `${this.field(field)} = $${params.push(value)}`);
+      const conditions = equal.map(([field, value]) => `${this.fieldExpression(field)} = $${params.push(value)}`);
       if (after)
         conditions.push(`(creation_time, id) > ($${params.push(after.creationTime)}, $${params.push(after.id)})`);
       const where = conditions.length > 0 ? ` WHERE ${conditions.join(" AND ")}` : "";
       const rows = await this.sql.all(
-        `SELECT ${this.columns} FROM ${this.name}${where} ORDER BY creation_time, id LIMIT ${PAGE}`,
+        `SELECT ${this.columns} FROM ${this.name}${where} ORDER BY creation_time, id LIMIT ${SCAN_PAGE_SIZE}`,
         params,
       );
-      const page = rows.map(document);
+      const page = rows.map(rowToDocument);
       yield* page;
-      if (page.length < PAGE) return;
+      if (page.length < SCAN_PAGE_SIZE) return;
       after = page[page.length - 1];
     }
   }
 
-  async page({ order, limit, after }: Page): Promise<StoredDocument[]> {
+  async page({ order, limit, after }: PageRequest): Promise<StoredDocument[]> {
     const where = after ? ` WHERE (creation_time, id) ${order === "asc" ? ">" : "<"} ($1, $2)` : "";
     const direction = order.toUpperCase();
     const rows = await this.sql.all(
       `SELECT ${this.columns} FROM ${this.name}${where} ORDER BY creation_time ${direction}, id ${direction} LIMIT ${Math.max(0, Math.floor(limit))}`,
       after ? [after.creationTime, after.id] : [],
     );
-    return rows.map(document);
+    return rows.map(rowToDocument);
   }
 
   async get(id: string): Promise<StoredDocument | undefined> {
     const [row] = await this.sql.all(`SELECT ${this.columns} FROM ${this.name} WHERE id = $1`, [id]);
-    return row && document(row);
+    return row && rowToDocument(row);
   }
 
   async count(): Promise<number> {
@@ -135,25 +137,27 @@ export class Relation {
   async insert(documents: readonly StoredDocument[]): Promise<void> {
     if (documents.length === 0) return;
     await this.sql.all(
-      `INSERT INTO ${this.name} (id, creation_time, doc) SELECT a, b, c FROM ${this.dialect.triples("$1")} AS new`,
-      [triples(documents)],
+      `INSERT INTO ${this.name} (id, creation_time, doc) SELECT a, b, c FROM ${this.dialect.expandTriples("$1")} AS new`,
+      [serializeDocumentTriples(documents)],
     );
   }
 
   async replace(documents: readonly StoredDocument[]): Promise<void> {
     if (documents.length === 0) return;
     await this.sql.all(
-      `UPDATE ${this.name} SET doc = new.c FROM ${this.dialect.triples("$1")} AS new WHERE id = new.a`,
-      [triples(documents)],
+      `UPDATE ${this.name} SET doc = new.c FROM ${this.dialect.expandTriples("$1")} AS new WHERE id = new.a`,
+      [serializeDocumentTriples(documents)],
     );
   }
 
   async remove(ids: readonly string[]): Promise<void> {
     if (ids.length === 0) return;
-    await this.sql.all(`DELETE FROM ${this.name} WHERE id IN (${this.dialect.strings("$1")})`, [JSON.stringify(ids)]);
+    await this.sql.all(`DELETE FROM ${this.name} WHERE id IN (${this.dialect.selectStrings("$1")})`, [
+      JSON.stringify(ids),
+    ]);
   }
 }
 
-function triples(documents: readonly StoredDocument[]): string {
+function serializeDocumentTriples(documents: readonly StoredDocument[]): string {
   return JSON.stringify(documents.map(({ id, creationTime, text }) => [id, creationTime, text]));
 }

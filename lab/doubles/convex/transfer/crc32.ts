@@ -1,5 +1,5 @@
 /** Incremental CRC-32, as used in zip files. */
-const TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
+const CRC_LOOKUP_TABLE = Uint32Array.from({ length: 256 }, (_, byte) => {
   let rest = byte;
   for (let bit = 0; bit < 8; bit++) rest = rest & 1 ? (rest >>> 1) ^ 0xedb88320 : rest >>> 1;
   return rest >>> 0;
@@ -10,7 +10,7 @@ export class Crc32 {
 
   update(chunk: Uint8Array): void {
     let state = this.state;
-    for (let i = 0; i < chunk.length; i++) state = TABLE[(state ^ chunk[i]) & 0xff] ^ (state >>> 8);
+    for (let i = 0; i < chunk.length; i++) state = CRC_LOOKUP_TABLE[(state ^ chunk[i]) & 0xff] ^ (state >>> 8);
     this.state = state;
   }
 

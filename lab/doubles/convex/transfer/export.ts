@@ -1,12 +1,12 @@
 /** Exports a snapshot of all tables, and optionally of stored files, to the exports bucket. */
 import { randomUUID } from "node:crypto";
-import type { Objects } from "../objects/objects";
+import type { ObjectStore } from "../objects/object-store";
 import { STORAGE_TABLE } from "../schema";
-import { fileEntry } from "../storage-files";
+import { parseFileEntry } from "../storage-files";
 import type { DocumentStore } from "../store/store";
-import { fieldsOf, type StoredDocument } from "../values/document";
-import { toText } from "../values/text";
-import { filePath, documentsPath, README, schemaPath, STORAGE_PATH, TABLES_PATH } from "./layout";
+import { parseDocumentFields, type StoredDocument } from "../values/document";
+import { toCanonicalText } from "../values/text";
+import { filePath, documentsPath, README_PATH, schemaPath, STORAGE_PATH, TABLES_PATH } from "./layout";
 import { ZipWriter } from "./zip-writer";
 
 /**
@@ -21,21 +21,21 @@ export type ExportState =
       readonly zip_object_key: string;
     };
 
-const FACT = "export";
+const EXPORT_METADATA_KEY = "export";
 /** Lines are buffered into chunks of about this many bytes. */
-const CHUNK = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 const README_TEXT =
   "# Convex double export\n\nData exported from a double of a Convex deployment, in the form of a Convex snapshot.\n";
 
-export function nanoseconds(): string {
+export function nowNanoseconds(): string {
   return (BigInt(Date.now()) * 1_000_000n).toString();
 }
 
-async function* textLines(texts: AsyncIterable<string> | Iterable<string>): AsyncGenerator<Uint8Array> {
+async function* encodeLines(texts: AsyncIterable<string> | Iterable<string>): AsyncGenerator<Uint8Array> {
   let held = "";
   for await (const text of texts) {
     held += `${text}\n`;
-    if (held.length >= CHUNK) {
+    if (held.length >= CHUNK_BYTES) {
       yield Buffer.from(held);
       held = "";
     }
@@ -43,14 +43,14 @@ async function* textLines(texts: AsyncIterable<string> | Iterable<string>): Asyn
   if (held) yield Buffer.from(held);
 }
 
-async function* texts(documents: AsyncIterable<StoredDocument>): AsyncGenerator<string> {
+async function* documentTexts(documents: AsyncIterable<StoredDocument>): AsyncGenerator<string> {
   for await (const { text } of documents) yield text;
 }
 
 /** Yields file metadata as JSON lines, in the real backend's field order and without the internal object key. */
-async function* storageLines(documents: AsyncIterable<StoredDocument>): AsyncGenerator<string> {
+async function* fileMetadataLines(documents: AsyncIterable<StoredDocument>): AsyncGenerator<string> {
   for await (const document of documents) {
-    const { sha256, size, contentType, internalId } = fileEntry(fieldsOf(document));
+    const { sha256, size, contentType, internalId } = parseFileEntry(parseDocumentFields(document));
     const parts = [
       ["_id", document.id],
       ["_creationTime", document.creationTime],
@@ -59,35 +59,35 @@ async function* storageLines(documents: AsyncIterable<StoredDocument>): AsyncGen
       ["contentType", contentType],
       ["internalId", internalId],
     ] as const;
-    yield `{${parts.map(([name, value]) => `"${name}":${toText(value)}`).join(",")}}`;
+    yield `{${parts.map(([name, value]) => `"${name}":${toCanonicalText(value)}`).join(",")}}`;
   }
 }
 
 /** Writes a consistent snapshot of the store to a zip. */
 export async function writeSnapshot(
   store: DocumentStore,
-  objects: Objects,
+  objects: ObjectStore,
   zip: ZipWriter,
   includeStorage: boolean,
 ): Promise<void> {
   await store.snapshot(async (tables) => {
-    const users = tables.filter(({ table }) => !table.name.startsWith("_"));
-    await zip.add(README, [Buffer.from(README_TEXT)]);
+    const userTables = tables.filter(({ table }) => !table.name.startsWith("_"));
+    await zip.add(README_PATH, [Buffer.from(README_TEXT)]);
     await zip.add(
       TABLES_PATH,
-      textLines(users.map(({ table }) => JSON.stringify({ name: table.name, id: table.number }))),
+      encodeLines(userTables.map(({ table }) => JSON.stringify({ name: table.name, id: table.number }))),
     );
-    for (const { table, documents } of users) {
-      await zip.add(documentsPath(table.name), textLines(texts(documents())));
+    for (const { table, documents } of userTables) {
+      await zip.add(documentsPath(table.name), encodeLines(documentTexts(documents())));
       // Declare the lossless encoding "uniform", as the real backend has since 2025. Without it, an import converts all
       // numbers to floats.
       await zip.add(schemaPath(table.name), [Buffer.from('"uniform"\n')]);
     }
     const storage = tables.find(({ table }) => table.name === STORAGE_TABLE);
     if (!includeStorage || !storage) return;
-    await zip.add(STORAGE_PATH, textLines(storageLines(storage.documents())));
+    await zip.add(STORAGE_PATH, encodeLines(fileMetadataLines(storage.documents())));
     for await (const document of storage.documents()) {
-      const { storageKey, contentType } = fileEntry(fieldsOf(document));
+      const { storageKey, contentType } = parseFileEntry(parseDocumentFields(document));
       await zip.add(
         filePath(document.id, contentType ?? undefined),
         objects.stream("files", storageKey) as unknown as AsyncIterable<Uint8Array>,
@@ -96,20 +96,20 @@ export async function writeSnapshot(
   });
 }
 
-export class Exports {
+export class ExportService {
   private state: ExportState | undefined;
   constructor(
     private readonly store: DocumentStore,
-    private readonly objects: Objects,
+    private readonly objects: ObjectStore,
     private readonly log: (line: string) => void,
   ) {}
 
   /** Loads the stored export state, and marks an export that a restart interrupted as failed. */
   async load(): Promise<void> {
-    const text = await this.store.fact(FACT);
+    const text = await this.store.fact(EXPORT_METADATA_KEY);
     this.state = text === undefined ? undefined : (JSON.parse(text) as ExportState);
     if (this.inProgress)
-      await this.become({ state: "failed", start_ts: this.state!.start_ts, reason: "the backend was restarted" });
+      await this.saveState({ state: "failed", start_ts: this.state!.start_ts, reason: "the backend was restarted" });
   }
 
   get latest(): ExportState | undefined {
@@ -120,31 +120,31 @@ export class Exports {
     return this.state?.state === "requested" || this.state?.state === "in_progress";
   }
 
-  private async become(state: ExportState): Promise<void> {
+  private async saveState(state: ExportState): Promise<void> {
     this.state = state;
-    await this.store.setFact(FACT, JSON.stringify(state));
+    await this.store.setFact(EXPORT_METADATA_KEY, JSON.stringify(state));
   }
 
   /** Starts an export in the background. `latest` reports its state. */
   async request(includeStorage: boolean): Promise<void> {
-    const start_ts = nanoseconds();
-    await this.become({ state: "requested", start_ts });
+    const start_ts = nowNanoseconds();
+    await this.saveState({ state: "requested", start_ts });
     void this.run(start_ts, includeStorage).catch(async (error: unknown) => {
       const reason = error instanceof Error ? error.message : String(error);
       this.log(`export ${start_ts} failed: ${reason}`);
-      await this.become({ state: "failed", start_ts, reason }).catch(() => undefined);
+      await this.saveState({ state: "failed", start_ts, reason }).catch(() => undefined);
     });
   }
 
   private async run(start_ts: string, includeStorage: boolean): Promise<void> {
     const started = Date.now();
-    await this.become({ state: "in_progress", start_ts });
+    await this.saveState({ state: "in_progress", start_ts });
     const zip_object_key = randomUUID();
     await this.objects.put("exports", `${start_ts}.key`, Buffer.from(zip_object_key));
     const zip = new ZipWriter(this.objects.sink("exports", zip_object_key, "application/zip"));
     await writeSnapshot(this.store, this.objects, zip, includeStorage);
     await zip.end();
-    await this.become({ state: "completed", start_ts, complete_ts: nanoseconds(), zip_object_key });
+    await this.saveState({ state: "completed", start_ts, complete_ts: nowNanoseconds(), zip_object_key });
     this.log(`export ${start_ts} completed in ${Date.now() - started} ms`);
   }
 

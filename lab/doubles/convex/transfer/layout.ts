@@ -1,16 +1,16 @@
 /** Paths of the entries in a snapshot's zip file. */
 import { STORAGE_TABLE } from "../schema";
 
-export const README = "README.md";
+export const README_PATH = "README.md";
 export const TABLES_PATH = "_tables/documents.jsonl";
 export const STORAGE_PATH = `${STORAGE_TABLE}/documents.jsonl`;
 export const documentsPath = (table: string) => `${table}/documents.jsonl`;
 export const schemaPath = (table: string) => `${table}/generated_schema.jsonl`;
 
 /** Matches valid names of user tables in Convex. */
-export const TABLE_NAME = /^[A-Za-z][A-Za-z0-9_]{0,63}$/;
+export const TABLE_NAME_PATTERN = /^[A-Za-z][A-Za-z0-9_]{0,63}$/;
 
-const EXTENSIONS: Readonly<Record<string, string>> = {
+const EXTENSION_BY_CONTENT_TYPE: Readonly<Record<string, string>> = {
   "text/plain": ".txt",
   "text/csv": ".csv",
   "text/html": ".html",
@@ -23,17 +23,17 @@ const EXTENSIONS: Readonly<Record<string, string>> = {
 
 /** Returns a stored file's path in a snapshot. The extension is only a convenience; an import uses the id. */
 export function filePath(id: string, contentType?: string): string {
-  return `${STORAGE_TABLE}/${id}${EXTENSIONS[contentType?.split(";")[0].trim() ?? ""] ?? ""}`;
+  return `${STORAGE_TABLE}/${id}${EXTENSION_BY_CONTENT_TYPE[contentType?.split(";")[0].trim() ?? ""] ?? ""}`;
 }
 
 /** Returns the user table whose documents are at a snapshot path, or undefined for other paths. */
-export function tableOf(path: string): string | undefined {
+export function tableNameFromPath(path: string): string | undefined {
   const [, table] = /^([^/_][^/]*)\/documents\.jsonl$/.exec(path) ?? [];
   return table;
 }
 
 /** Returns the id of the stored file at a snapshot path, or undefined for other paths. */
-export function fileOf(path: string): string | undefined {
+export function fileIdFromPath(path: string): string | undefined {
   const [, id] = path === STORAGE_PATH ? [] : (/^_storage\/([^/.]+)(?:\.[^/]*)?$/.exec(path) ?? []);
   return id;
 }

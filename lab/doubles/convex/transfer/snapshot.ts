@@ -1,26 +1,26 @@
 /** Reads the tables and stored files of a snapshot zip, for an import. */
-import { importedDocument, type StoredDocument } from "../values/document";
-import { fromText, type Notation } from "../values/text";
+import { parseImportedDocument, type StoredDocument } from "../values/document";
+import { parseCanonicalText, type Notation } from "../values/text";
 import type { Fields } from "../values/value";
-import { fileOf, schemaPath, STORAGE_PATH, TABLE_NAME, tableOf, TABLES_PATH } from "./layout";
-import { lines, readDirectory, readEntry, type Ranges, type ZipEntry } from "./zip-reader";
+import { fileIdFromPath, schemaPath, STORAGE_PATH, TABLE_NAME_PATTERN, tableNameFromPath, TABLES_PATH } from "./layout";
+import { splitLines, readDirectory, readEntry, type RandomAccessFile, type ZipEntry } from "./zip-reader";
 
 /** Documents per import batch: about 500 KB of the app's rows. */
-const BATCH = 2000;
+const DOCUMENTS_PER_BATCH = 2000;
 
 /** An open snapshot zip, whose central directory has been read. */
 export class Snapshot {
   private constructor(
-    private readonly file: Ranges,
+    private readonly file: RandomAccessFile,
     private readonly entries: readonly ZipEntry[],
   ) {}
 
   /** @throws Error if the file is not a valid snapshot */
-  static async open(file: Ranges): Promise<Snapshot> {
+  static async open(file: RandomAccessFile): Promise<Snapshot> {
     const entries = await readDirectory(file);
     const snapshot = new Snapshot(file, entries);
     for (const table of snapshot.tables)
-      if (!TABLE_NAME.test(table))
+      if (!TABLE_NAME_PATTERN.test(table))
         throw new Error(
           `the snapshot has a table ${JSON.stringify(table)}: Convex's table names are letters, digits and _, a letter first, 64 at most`,
         );
@@ -30,7 +30,7 @@ export class Snapshot {
   }
 
   get tables(): string[] {
-    return this.entries.flatMap(({ path }) => tableOf(path) ?? []);
+    return this.entries.flatMap(({ path }) => tableNameFromPath(path) ?? []);
   }
 
   get hasStorage(): boolean {
@@ -39,24 +39,24 @@ export class Snapshot {
 
   async *lines(path: string): AsyncGenerator<string> {
     const entry = this.entries.find((candidate) => candidate.path === path);
-    if (entry) yield* lines(readEntry(this.file, entry));
+    if (entry) yield* splitLines(readEntry(this.file, entry));
   }
 
   /** Returns the contents of the stored files, by id. */
   files(): Map<string, AsyncIterable<Uint8Array>> {
     return new Map(
       this.entries.flatMap((entry) => {
-        const id = fileOf(entry.path);
+        const id = fileIdFromPath(entry.path);
         return id ? [[id, { [Symbol.asyncIterator]: () => readEntry(this.file, entry) }] as const] : [];
       }),
     );
   }
 
   /** Returns the table numbers recorded in the snapshot, by table name. */
-  async numbers(): Promise<Map<string, number>> {
+  async readTableNumbers(): Promise<Map<string, number>> {
     const numbers = new Map<string, number>();
     for await (const line of this.lines(TABLES_PATH)) {
-      const { name, id } = fromText(line) as Fields;
+      const { name, id } = parseCanonicalText(line) as Fields;
       if (typeof name === "string" && id !== undefined) numbers.set(name, Number(id));
     }
     return numbers;
@@ -87,19 +87,23 @@ export class Snapshot {
 }
 
 /** Yields batches of a table's documents or of file metadata. @throws Error that names the first invalid row */
-export async function* batches(snapshot: Snapshot, path: string, notation: Notation): AsyncGenerator<StoredDocument[]> {
+export async function* readBatches(
+  snapshot: Snapshot,
+  path: string,
+  notation: Notation,
+): AsyncGenerator<StoredDocument[]> {
   let batch: StoredDocument[] = [];
   let row = 0;
   for await (const line of snapshot.lines(path)) {
     row++;
     try {
-      batch.push(importedDocument(line, notation));
+      batch.push(parseImportedDocument(line, notation));
     } catch (error) {
       throw new Error(
         `Row ${row} of ${path} wasn't a valid Convex value: ${error instanceof Error ? error.message : String(error)}`,
       );
     }
-    if (batch.length === BATCH) {
+    if (batch.length === DOCUMENTS_PER_BATCH) {
       yield batch;
       batch = [];
     }

@@ -1,9 +1,9 @@
 /** Stores an uploaded snapshot as parts in the object store, and reads the parts back as one file. */
 import { randomUUID } from "node:crypto";
-import type { Objects } from "../objects/objects";
-import type { Ranges } from "./zip-reader";
+import type { ObjectStore } from "../objects/object-store";
+import type { RandomAccessFile } from "./zip-reader";
 
-export interface Part {
+export interface UploadPart {
   readonly key: string;
   readonly size: number;
 }
@@ -11,15 +11,24 @@ export interface Part {
 /** Size in bytes of the parts into which a single-request upload is split. */
 const PART_SIZE = 8 * 1024 * 1024;
 
-export async function putPart(objects: Objects, upload: string, number: number, content: Uint8Array): Promise<Part> {
+export async function putPart(
+  objects: ObjectStore,
+  upload: string,
+  number: number,
+  content: Uint8Array,
+): Promise<UploadPart> {
   const key = `${upload}/${String(number).padStart(5, "0")}-${randomUUID()}`;
   await objects.put("imports", key, content);
   return { key, size: content.length };
 }
 
 /** Stores a request body as parts, with constant memory use. */
-export async function putBody(objects: Objects, upload: string, body: AsyncIterable<Uint8Array>): Promise<Part[]> {
-  const parts: Part[] = [];
+export async function putBody(
+  objects: ObjectStore,
+  upload: string,
+  body: AsyncIterable<Uint8Array>,
+): Promise<UploadPart[]> {
+  const parts: UploadPart[] = [];
   let [held, size]: [Uint8Array[], number] = [[], 0];
   const flush = async () => {
     parts.push(await putPart(objects, upload, parts.length + 1, Buffer.concat(held)));
@@ -35,7 +44,7 @@ export async function putBody(objects: Objects, upload: string, body: AsyncItera
 }
 
 /** Returns a random-access view of the parts as one file. */
-export function joined(objects: Objects, parts: readonly Part[]): Ranges {
+export function concatenateParts(objects: ObjectStore, parts: readonly UploadPart[]): RandomAccessFile {
   let size = 0;
   const placed = parts.map((part) => ({ ...part, start: (size += part.size) - part.size }));
   return {

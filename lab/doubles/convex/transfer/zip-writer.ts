@@ -4,25 +4,25 @@
  */
 import { Readable } from "node:stream";
 import { createDeflateRaw } from "node:zlib";
-import type { ObjectSink } from "../objects/objects";
+import type { ObjectSink } from "../objects/object-store";
 import { Crc32 } from "./crc32";
 
-const LOCAL = 0x04034b50;
-const DESCRIPTOR = 0x08074b50;
-const CENTRAL = 0x02014b50;
-const END64 = 0x06064b50;
-const LOCATOR = 0x07064b50;
-const END = 0x06054b50;
+const LOCAL_HEADER_SIGNATURE = 0x04034b50;
+const DATA_DESCRIPTOR_SIGNATURE = 0x08074b50;
+const CENTRAL_HEADER_SIGNATURE = 0x02014b50;
+const ZIP64_END_SIGNATURE = 0x06064b50;
+const ZIP64_LOCATOR_SIGNATURE = 0x07064b50;
+const END_OF_DIRECTORY_SIGNATURE = 0x06054b50;
 /** General purpose flags. Bit 3: sizes follow the data; bit 11: names are UTF-8. */
-const FLAGS = 0x0808;
-const DEFLATE = 8;
-const VERSION = 20;
+const GENERAL_PURPOSE_FLAGS = 0x0808;
+const METHOD_DEFLATED = 8;
+const VERSION_NEEDED = 20;
 /** The "version made by" field: Unix (0x03) and the zip format version (0x3f). */
-const MADE_BY = 0x033f;
+const VERSION_MADE_BY = 0x033f;
 /** Unix mode of every entry. */
 const PERMISSIONS = 0o644;
 /** Placeholder in a 32-bit field whose real value is in a ZIP64 record. */
-const ELSEWHERE = 0xffffffff;
+const ZIP64_PLACEHOLDER = 0xffffffff;
 
 interface Entry {
   readonly name: Buffer;
@@ -33,7 +33,7 @@ interface Entry {
 }
 
 /** Encodes [byte length, value] pairs as consecutive little-endian integers. */
-function fields(...values: readonly (readonly [2 | 4 | 8, number])[]): Buffer {
+function encodeIntegers(...values: readonly (readonly [2 | 4 | 8, number])[]): Buffer {
   const buffer = Buffer.alloc(values.reduce((sum, [length]) => sum + length, 0));
   let at = 0;
   for (const [length, value] of values) {
@@ -48,11 +48,20 @@ function fields(...values: readonly (readonly [2 | 4 | 8, number])[]): Buffer {
  * Encodes the fields common to local and central headers, from "version needed" to the name length. Time and date are
  * zero.
  */
-const shared = (crc: number, name: Buffer): Buffer =>
-  fields([2, VERSION], [2, FLAGS], [2, DEFLATE], [4, 0], [4, crc], [4, ELSEWHERE], [4, ELSEWHERE], [2, name.length]);
+const commonHeaderFields = (crc: number, name: Buffer): Buffer =>
+  encodeIntegers(
+    [2, VERSION_NEEDED],
+    [2, GENERAL_PURPOSE_FLAGS],
+    [2, METHOD_DEFLATED],
+    [4, 0],
+    [4, crc],
+    [4, ZIP64_PLACEHOLDER],
+    [4, ZIP64_PLACEHOLDER],
+    [2, name.length],
+  );
 /** Encodes the ZIP64 extra field (id 1), which holds 64-bit sizes and offsets. */
-const wide = (...values: readonly number[]): Buffer =>
-  fields([2, 1], [2, 8 * values.length], ...values.map((value) => [8, value] as const));
+const zip64ExtraField = (...values: readonly number[]): Buffer =>
+  encodeIntegers([2, 1], [2, 8 * values.length], ...values.map((value) => [8, value] as const));
 
 export class ZipWriter {
   private readonly entries: Entry[] = [];
@@ -69,8 +78,14 @@ export class ZipWriter {
   async add(path: string, content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<number> {
     const name = Buffer.from(path);
     const { offset } = this;
-    const unknown = wide(0, 0);
-    await this.put(fields([4, LOCAL]), shared(0, name), fields([2, unknown.length]), name, unknown);
+    const unknown = zip64ExtraField(0, 0);
+    await this.put(
+      encodeIntegers([4, LOCAL_HEADER_SIGNATURE]),
+      commonHeaderFields(0, name),
+      encodeIntegers([2, unknown.length]),
+      name,
+      unknown,
+    );
     const crc = new Crc32();
     let size = 0;
     async function* counted() {
@@ -86,7 +101,9 @@ export class ZipWriter {
     source.once("error", (error) => deflate.destroy(error));
     for await (const chunk of source.pipe(deflate) as AsyncIterable<Uint8Array>) await this.put(chunk);
     const compressed = this.offset - start;
-    await this.put(fields([4, DESCRIPTOR], [4, crc.value], [4, ELSEWHERE], [4, ELSEWHERE]));
+    await this.put(
+      encodeIntegers([4, DATA_DESCRIPTOR_SIGNATURE], [4, crc.value], [4, ZIP64_PLACEHOLDER], [4, ZIP64_PLACEHOLDER]),
+    );
     this.entries.push({ name, crc: crc.value, compressed, size, offset });
     return size;
   }
@@ -95,17 +112,31 @@ export class ZipWriter {
   async end(): Promise<void> {
     const start = this.offset;
     for (const { name, crc, size, compressed, offset } of this.entries) {
-      const extra = wide(size, compressed, offset);
-      const attributes = fields([2, extra.length], [2, 0], [2, 0], [2, 0], [2, 0], [2, PERMISSIONS], [4, ELSEWHERE]);
-      await this.put(fields([4, CENTRAL], [2, MADE_BY]), shared(crc, name), attributes, name, extra);
+      const extra = zip64ExtraField(size, compressed, offset);
+      const attributes = encodeIntegers(
+        [2, extra.length],
+        [2, 0],
+        [2, 0],
+        [2, 0],
+        [2, 0],
+        [2, PERMISSIONS],
+        [4, ZIP64_PLACEHOLDER],
+      );
+      await this.put(
+        encodeIntegers([4, CENTRAL_HEADER_SIGNATURE], [2, VERSION_MADE_BY]),
+        commonHeaderFields(crc, name),
+        attributes,
+        name,
+        extra,
+      );
     }
     const [end64, length, count] = [this.offset, this.offset - start, this.entries.length];
     await this.put(
-      fields(
-        [4, END64],
+      encodeIntegers(
+        [4, ZIP64_END_SIGNATURE],
         [8, 44],
-        [2, MADE_BY],
-        [2, VERSION],
+        [2, VERSION_MADE_BY],
+        [2, VERSION_NEEDED],
         [4, 0],
         [4, 0],
         [8, count],
@@ -113,10 +144,10 @@ export class ZipWriter {
         [8, length],
         [8, start],
       ),
-      fields([4, LOCATOR], [4, 0], [8, end64], [4, 1]),
-      fields([4, END], [2, 0], [2, 0]),
-      fields([2, Math.min(count, 0xffff)], [2, Math.min(count, 0xffff)]),
-      fields([4, Math.min(length, ELSEWHERE)], [4, Math.min(start, ELSEWHERE)], [2, 0]),
+      encodeIntegers([4, ZIP64_LOCATOR_SIGNATURE], [4, 0], [8, end64], [4, 1]),
+      encodeIntegers([4, END_OF_DIRECTORY_SIGNATURE], [2, 0], [2, 0]),
+      encodeIntegers([2, Math.min(count, 0xffff)], [2, Math.min(count, 0xffff)]),
+      encodeIntegers([4, Math.min(length, ZIP64_PLACEHOLDER)], [4, Math.min(start, ZIP64_PLACEHOLDER)], [2, 0]),
     );
     await this.sink.end();
   }

@@ -2,7 +2,7 @@
  * Checks in a single pass whether a snapshot line is canonical, that is, identical to what an export would write. An
  * import stores such a line without parsing and reserializing it.
  */
-import { floatText, readText, toText, wrongName } from "./text";
+import { formatFloat, parseSnapshotText, toCanonicalText, validateFieldName } from "./text";
 
 const QUOTE = 34;
 const MINUS = 45;
@@ -12,114 +12,117 @@ const NINE = 57;
 const BACKSLASH = 92;
 const LOWER_E = 101;
 /** An integer with at most this many characters always fits an int64. */
-const SAFE_DIGITS = 18;
-const NOT = -1;
+const SAFE_INT64_DIGITS = 18;
+const NOT_CANONICAL = -1;
 
 /** Offsets of the values of `_id` and `_creationTime` in a document's text. */
-export interface Places {
+export interface SystemFieldOffsets {
   id?: readonly [start: number, end: number];
   creationTime?: readonly [start: number, end: number];
 }
 
-const digit = (code: number) => code >= ZERO && code <= NINE;
+const isDigit = (code: number) => code >= ZERO && code <= NINE;
 
 /** Returns the offset after the string literal at `at`, or NOT_CANONICAL. */
-function string(text: string, at: number): number {
+function scanString(text: string, at: number): number {
   for (let i = at + 1; ; i++) {
     const code = text.charCodeAt(i);
     if (code === QUOTE) return i + 1;
     // Rejects control characters, and also NaN, which `charCodeAt` returns at the end of the text.
-    if (!(code > 31)) return NOT;
+    if (!(code > 31)) return NOT_CANONICAL;
     if (code !== BACKSLASH) continue;
     const escaped = text[++i];
     if (escaped === "u") {
       const unit = text.slice(i + 1, i + 5);
-      if (!/^00[01][0-9a-f]$/.test(unit) || /^00(?:0[89acd])$/.test(unit)) return NOT;
+      if (!/^00[01][0-9a-f]$/.test(unit) || /^00(?:0[89acd])$/.test(unit)) return NOT_CANONICAL;
       i += 4;
-    } else if (escaped === undefined || !'"\\bfnrt'.includes(escaped)) return NOT;
+    } else if (escaped === undefined || !'"\\bfnrt'.includes(escaped)) return NOT_CANONICAL;
   }
 }
 
-function number(text: string, at: number): number {
+function scanNumber(text: string, at: number): number {
   let end = at;
   let float = false;
   for (; ; end++) {
     const code = text.charCodeAt(end);
-    if (digit(code) || code === MINUS) continue;
+    if (isDigit(code) || code === MINUS) continue;
     if (code !== DOT && code !== LOWER_E) break;
     float = true;
   }
   const token = text.slice(at, end);
-  if (float) return floatText(Number(token)) === token ? end : NOT;
-  if (!/^(?:0|-?[1-9]\d*)$/.test(token)) return NOT;
-  if (token.length <= SAFE_DIGITS) return end;
-  return toText(readText(token, "uniform")) === token ? end : NOT;
+  if (float) return formatFloat(Number(token)) === token ? end : NOT_CANONICAL;
+  if (!/^(?:0|-?[1-9]\d*)$/.test(token)) return NOT_CANONICAL;
+  if (token.length <= SAFE_INT64_DIGITS) return end;
+  return toCanonicalText(parseSnapshotText(token, "uniform")) === token ? end : NOT_CANONICAL;
 }
 
 /**
  * Returns the offset after a {"$bytes":"…"} or {"$float":"…"} value, or NOT_CANONICAL. These are rare, so they are
  * fully parsed.
  */
-function marked(text: string, at: number): number {
+function scanTaggedValue(text: string, at: number): number {
   const [token] = /^\{"\$(?:bytes|float)":"[A-Za-z0-9+/=]*"\}/.exec(text.slice(at, text.indexOf("}", at) + 1)) ?? [];
   try {
-    return token !== undefined && toText(readText(token, "uniform")) === token ? at + token.length : NOT;
+    return token !== undefined && toCanonicalText(parseSnapshotText(token, "uniform")) === token
+      ? at + token.length
+      : NOT_CANONICAL;
   } catch {
-    return NOT;
+    return NOT_CANONICAL;
   }
 }
 
-function members(text: string, at: number, places?: Places): number {
+function scanObject(text: string, at: number, offsets?: SystemFieldOffsets): number {
   if (text[at + 1] === "}") return at + 2;
   let last: string | undefined;
   for (let i = at + 1; ; i++) {
-    const end = text.charCodeAt(i) === QUOTE ? string(text, i) : NOT;
-    if (end === NOT) return NOT;
+    const end = text.charCodeAt(i) === QUOTE ? scanString(text, i) : NOT_CANONICAL;
+    if (end === NOT_CANONICAL) return NOT_CANONICAL;
     const written = text.slice(i + 1, end - 1);
     const name = written.includes("\\") ? (JSON.parse(`"${written}"`) as string) : written;
-    if (name.startsWith("$")) return last === undefined ? marked(text, at) : NOT;
-    if ((last !== undefined && name <= last) || wrongName(name) !== undefined || text[end] !== ":") return NOT;
+    if (name.startsWith("$")) return last === undefined ? scanTaggedValue(text, at) : NOT_CANONICAL;
+    if ((last !== undefined && name <= last) || validateFieldName(name) !== undefined || text[end] !== ":")
+      return NOT_CANONICAL;
     // At a document's top level, only system fields may start with an underscore.
-    if (places && name.startsWith("_") && name !== "_id" && name !== "_creationTime") return NOT;
+    if (offsets && name.startsWith("_") && name !== "_id" && name !== "_creationTime") return NOT_CANONICAL;
     last = name;
-    const after = value(text, end + 1);
-    if (after === NOT) return NOT;
-    if (places && name === "_id") places.id = [end + 1, after];
-    if (places && name === "_creationTime") places.creationTime = [end + 1, after];
+    const after = scanValue(text, end + 1);
+    if (after === NOT_CANONICAL) return NOT_CANONICAL;
+    if (offsets && name === "_id") offsets.id = [end + 1, after];
+    if (offsets && name === "_creationTime") offsets.creationTime = [end + 1, after];
     if (text[after] === "}") return after + 1;
-    if (text[after] !== ",") return NOT;
+    if (text[after] !== ",") return NOT_CANONICAL;
     i = after;
   }
 }
 
-function elements(text: string, at: number): number {
+function scanArray(text: string, at: number): number {
   if (text[at + 1] === "]") return at + 2;
   for (let i = at + 1; ; i++) {
-    i = value(text, i);
-    if (i === NOT) return NOT;
+    i = scanValue(text, i);
+    if (i === NOT_CANONICAL) return NOT_CANONICAL;
     if (text[i] === "]") return i + 1;
-    if (text[i] !== ",") return NOT;
+    if (text[i] !== ",") return NOT_CANONICAL;
   }
 }
 
-function value(text: string, at: number): number {
+function scanValue(text: string, at: number): number {
   const code = text.charCodeAt(at);
-  if (code === QUOTE) return string(text, at);
-  if (digit(code) || code === MINUS) return number(text, at);
+  if (code === QUOTE) return scanString(text, at);
+  if (isDigit(code) || code === MINUS) return scanNumber(text, at);
   switch (text[at]) {
     case "{":
-      return members(text, at);
+      return scanObject(text, at);
     case "[":
-      return elements(text, at);
+      return scanArray(text, at);
     default: {
       const word = ["true", "false", "null"].find((candidate) => text.startsWith(candidate, at));
-      return word === undefined ? NOT : at + word.length;
+      return word === undefined ? NOT_CANONICAL : at + word.length;
     }
   }
 }
 
 /** Returns the offsets of the system fields if the line is a canonical document, otherwise undefined. */
-export function canonicalPlaces(line: string): Places | undefined {
-  const places: Places = {};
-  return line.startsWith("{") && members(line, 0, places) === line.length ? places : undefined;
+export function scanCanonicalDocument(line: string): SystemFieldOffsets | undefined {
+  const offsets: SystemFieldOffsets = {};
+  return line.startsWith("{") && scanObject(line, 0, offsets) === line.length ? offsets : undefined;
 }

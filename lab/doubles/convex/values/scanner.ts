@@ -1,7 +1,7 @@
 /** JSON tokenizer that preserves the text of numbers, to distinguish an int64 (`1`) from a float (`1.0`). */
-const STRING = /"(?:[^"\\]|\\.)*"/y;
-const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\d.])/y;
-const SPACE = /[\t\n\r ]*/y;
+const STRING_PATTERN = /"(?:[^"\\]|\\.)*"/y;
+const NUMBER_PATTERN = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\d.])/y;
+const WHITESPACE_PATTERN = /[\t\n\r ]*/y;
 
 export class JsonScanner {
   private at = 0;
@@ -16,31 +16,31 @@ export class JsonScanner {
     throw new Error(`JSON: expected ${expected} at character ${this.at} of ${JSON.stringify(this.text.slice(0, 200))}`);
   }
 
-  space(): void {
-    SPACE.lastIndex = this.at;
-    SPACE.exec(this.text);
-    this.at = SPACE.lastIndex;
+  skipWhitespace(): void {
+    WHITESPACE_PATTERN.lastIndex = this.at;
+    WHITESPACE_PATTERN.exec(this.text);
+    this.at = WHITESPACE_PATTERN.lastIndex;
   }
 
   /** Consumes a punctuation character if it is next, and returns whether it was. */
-  take(character: string): boolean {
-    this.space();
+  consumeIf(character: string): boolean {
+    this.skipWhitespace();
     if (this.text[this.at] !== character) return false;
     this.at++;
     return true;
   }
 
   /** Returns whether a punctuation character is next, without consuming it. */
-  next(character: string): boolean {
-    this.space();
+  isNext(character: string): boolean {
+    this.skipWhitespace();
     return this.text[this.at] === character;
   }
 
   expect(character: string): void {
-    if (!this.take(character)) this.fail(`"${character}"`);
+    if (!this.consumeIf(character)) this.fail(`"${character}"`);
   }
 
-  private token(pattern: RegExp, what: string): string {
+  private readToken(pattern: RegExp, what: string): string {
     pattern.lastIndex = this.at;
     const found = pattern.exec(this.text);
     if (!found) this.fail(what);
@@ -48,9 +48,9 @@ export class JsonScanner {
     return found[0];
   }
 
-  string(): string {
-    this.space();
-    const token = this.token(STRING, "a string");
+  readString(): string {
+    this.skipWhitespace();
+    const token = this.readToken(STRING_PATTERN, "a string");
     const value = JSON.parse(token) as string;
     // Reject unpaired surrogates, which Convex's UTF-8 strings cannot represent.
     if (token.includes("\\u") && /\p{Surrogate}/u.test(value)) this.fail("a whole surrogate pair in the string before");
@@ -58,25 +58,25 @@ export class JsonScanner {
   }
 
   /** Scans an object, calling `member` for each key. The callback must consume the value. */
-  members(member: (name: string) => void): void {
+  scanObject(member: (name: string) => void): void {
     this.expect("{");
-    if (this.take("}")) return;
+    if (this.consumeIf("}")) return;
     do {
-      const name = this.string();
+      const name = this.readString();
       this.expect(":");
       member(name);
-    } while (this.take(","));
+    } while (this.consumeIf(","));
     this.expect("}");
   }
 
   /**
    * Consumes a scalar, and returns a number's text or any other scalar's value. Returns undefined if no scalar is next.
    */
-  scalar(): { number: string } | { value: string | boolean | null } | undefined {
-    this.space();
+  readScalar(): { number: string } | { value: string | boolean | null } | undefined {
+    this.skipWhitespace();
     const next = this.text[this.at];
-    if (next === '"') return { value: this.string() };
-    if (next === "-" || (next >= "0" && next <= "9")) return { number: this.token(NUMBER, "a number") };
+    if (next === '"') return { value: this.readString() };
+    if (next === "-" || (next >= "0" && next <= "9")) return { number: this.readToken(NUMBER_PATTERN, "a number") };
     for (const [word, value] of [
       ["true", true],
       ["false", false],
@@ -91,33 +91,33 @@ export class JsonScanner {
   }
 
   /** Scans an array, calling `element` for each element. The callback must consume the element. */
-  elements(element: () => void): void {
+  scanArray(element: () => void): void {
     this.expect("[");
-    if (this.take("]")) return;
+    if (this.consumeIf("]")) return;
     do element();
-    while (this.take(","));
+    while (this.consumeIf(","));
     this.expect("]");
   }
 
   /** Consumes the next value and returns its raw text. */
-  raw(): string {
-    this.space();
+  readRawValue(): string {
+    this.skipWhitespace();
     const start = this.at;
     this.skip();
     return this.text.slice(start, this.at);
   }
 
   private skip(): void {
-    this.space();
+    this.skipWhitespace();
     const next = this.text[this.at];
-    if (next === "{") this.members(() => this.skip());
-    else if (next === "[") this.elements(() => this.skip());
-    else if (this.scalar() === undefined) this.fail("a value");
+    if (next === "{") this.scanObject(() => this.skip());
+    else if (next === "[") this.scanArray(() => this.skip());
+    else if (this.readScalar() === undefined) this.fail("a value");
   }
 
   /** Throws unless only whitespace remains. */
-  end(): void {
-    this.space();
+  expectEnd(): void {
+    this.skipWhitespace();
     if (this.at !== this.text.length) this.fail("the end");
   }
 }

@@ -3,10 +3,10 @@
  * from an int64, fields are sorted by name, and floats are formatted as by Rust's ryu.
  */
 import { JsonScanner } from "./scanner";
-import { encodeFloat, isFields, unwrap, type Fields, type Value } from "./value";
+import { encodeFloat, isFields, unwrapTaggedValue, type Fields, type Value } from "./value";
 
 /** Floats below this magnitude, or at least SMALLEST_WITH_EXPONENT, are written with an exponent. */
-const SMALLEST_PLAIN = 1e-5;
+const SMALLEST_WITHOUT_EXPONENT = 1e-5;
 const SMALLEST_WITH_EXPONENT = 1e16;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
@@ -14,33 +14,33 @@ const INT64_MAX = 2n ** 63n - 1n;
 const MAX_NAME_LENGTH = 1024;
 
 /** Formats a finite float in snapshot notation. */
-export function floatText(value: number): string {
+export function formatFloat(value: number): string {
   if (Object.is(value, -0)) return "-0.0";
   const size = Math.abs(value);
-  if (size !== 0 && (size < SMALLEST_PLAIN || size >= SMALLEST_WITH_EXPONENT))
+  if (size !== 0 && (size < SMALLEST_WITHOUT_EXPONENT || size >= SMALLEST_WITH_EXPONENT))
     return value.toExponential().replace("e+", "e");
   const text = String(value);
   return text.includes(".") ? text : `${text}.0`;
 }
 
 /** Serializes a value to its canonical text, exactly as an export writes it. */
-export function toText(value: Value): string {
+export function toCanonicalText(value: Value): string {
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number")
-    return Number.isFinite(value) ? floatText(value) : `{"$float":"${encodeFloat(value)}"}`;
+    return Number.isFinite(value) ? formatFloat(value) : `{"$float":"${encodeFloat(value)}"}`;
   if (value instanceof Uint8Array) return `{"$bytes":"${Buffer.from(value).toString("base64")}"}`;
-  if (Array.isArray(value)) return `[${value.map(toText).join(",")}]`;
+  if (Array.isArray(value)) return `[${value.map(toCanonicalText).join(",")}]`;
   if (isFields(value)) {
     const names = Object.keys(value)
       .filter((name) => value[name] !== undefined)
       .sort();
-    return `{${names.map((name) => `${JSON.stringify(name)}:${toText(value[name] as Value)}`).join(",")}}`;
+    return `{${names.map((name) => `${JSON.stringify(name)}:${toCanonicalText(value[name] as Value)}`).join(",")}}`;
   }
   return JSON.stringify(value);
 }
 
 /** Returns an error message if a field name is invalid, otherwise undefined. */
-export function wrongName(name: string): string | undefined {
+export function validateFieldName(name: string): string | undefined {
   if (name.startsWith("$")) return `Field name ${name} starts with '$', which is reserved.`;
   if (!/^[\x20-\x7e]*$/.test(name))
     return `Field name ${name} has an invalid character: Field names can only contain non-control ASCII characters`;
@@ -57,38 +57,38 @@ export function wrongName(name: string): string | undefined {
 export type Notation = "uniform" | "legacy";
 
 /** Parses a number. In "uniform" notation, one without a decimal point or exponent is an int64 if it fits. */
-function number(text: string, notation: Notation): number | bigint {
+function parseNumber(text: string, notation: Notation): number | bigint {
   if (notation === "legacy" || /[.eE]/.test(text) || text === "-0") return Number(text);
   const whole = BigInt(text);
   return whole >= INT64_MIN && whole <= INT64_MAX ? whole : Number(text);
 }
 
-function marked(fields: Fields): Value {
-  const value = unwrap(fields);
-  if (value === fields) throw new Error(wrongName(Object.keys(fields)[0]));
+function decodeTaggedValue(fields: Fields): Value {
+  const value = unwrapTaggedValue(fields);
+  if (value === fields) throw new Error(validateFieldName(Object.keys(fields)[0]));
   if (typeof value === "number" && Number.isFinite(value) && value !== 0)
     throw new Error(`Float64 ${value} should be encoded as a number`);
   return value;
 }
 
-function scan(scanner: JsonScanner, notation: Notation): Value {
-  const scalar = scanner.scalar();
-  if (scalar) return "value" in scalar ? scalar.value : number(scalar.number, notation);
-  if (scanner.next("[")) {
+function scanValue(scanner: JsonScanner, notation: Notation): Value {
+  const scalar = scanner.readScalar();
+  if (scalar) return "value" in scalar ? scalar.value : parseNumber(scalar.number, notation);
+  if (scanner.isNext("[")) {
     const list: Value[] = [];
-    scanner.elements(() => void list.push(scan(scanner, notation)));
+    scanner.scanArray(() => void list.push(scanValue(scanner, notation)));
     return list;
   }
   // Use a null prototype, so that "__proto__" is an ordinary field name.
   const fields = Object.create(null) as Fields;
   let first: string | undefined;
-  scanner.members((name) => {
+  scanner.scanObject((name) => {
     first ??= name;
-    fields[name] = scan(scanner, notation);
+    fields[name] = scanValue(scanner, notation);
   });
-  if (notation === "uniform" && first?.startsWith("$")) return marked(fields);
+  if (notation === "uniform" && first?.startsWith("$")) return decodeTaggedValue(fields);
   for (const name of Object.keys(fields)) {
-    const wrong = wrongName(name);
+    const wrong = validateFieldName(name);
     if (wrong) throw new Error(wrong);
   }
   return fields;
@@ -101,10 +101,10 @@ function scan(scanner: JsonScanner, notation: Notation): Value {
 const NEEDS_SCANNER = /(?:^|[:[,])\s*-?\d+\s*(?:$|[,}\]])|"(?:\$|__proto__)|\\u[dD]/;
 
 /** Parses and validates snapshot text, as an import does. @throws Error if the text is invalid */
-export function readText(text: string, notation: Notation): Value {
+export function parseSnapshotText(text: string, notation: Notation): Value {
   const scanner = new JsonScanner(text);
-  const value = scan(scanner, notation);
-  scanner.end();
+  const value = scanValue(scanner, notation);
+  scanner.expectEnd();
   return value;
 }
 
@@ -112,6 +112,6 @@ export function readText(text: string, notation: Notation): Value {
  * Parses canonical text. Uses JSON.parse, which is about twenty times faster, unless the text needs the scanner, as an
  * int64 does.
  */
-export function fromText(text: string): Value {
-  return NEEDS_SCANNER.test(text) ? readText(text, "uniform") : (JSON.parse(text) as Value);
+export function parseCanonicalText(text: string): Value {
+  return NEEDS_SCANNER.test(text) ? parseSnapshotText(text, "uniform") : (JSON.parse(text) as Value);
 }

@@ -12,7 +12,7 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 }
 
-const special = (n: number) => !Number.isFinite(n) || Object.is(n, -0);
+const isSpecialFloat = (n: number) => !Number.isFinite(n) || Object.is(n, -0);
 
 /** Encodes an int64 as base64 of eight little-endian bytes, for $integer and the sync protocol's timestamps. */
 export function encodeInt64(value: bigint): string {
@@ -36,7 +36,7 @@ export function encodeFloat(value: number): string {
 }
 
 /** Decodes {"$integer"}, {"$float"} and {"$bytes"} objects. Returns any other object unchanged. */
-export function unwrap(fields: Fields): Value {
+export function unwrapTaggedValue(fields: Fields): Value {
   const names = Object.keys(fields);
   const content = fields[names[0]];
   if (names.length !== 1 || typeof content !== "string") return fields;
@@ -58,13 +58,13 @@ export function decodeWire(json: unknown): Value {
   if (typeof json !== "object" || json === null) return json as Value;
   const fields: Fields = {};
   for (const [name, value] of Object.entries(json)) fields[name] = decodeWire(value);
-  return unwrap(fields);
+  return unwrapTaggedValue(fields);
 }
 
 /** Encodes a value in the wire format, ready for JSON.stringify. */
 export function encodeWire(value: Value | undefined): unknown {
   if (typeof value === "bigint") return { $integer: encodeInt64(value) };
-  if (typeof value === "number") return special(value) ? { $float: encodeFloat(value) } : value;
+  if (typeof value === "number") return isSpecialFloat(value) ? { $float: encodeFloat(value) } : value;
   if (value instanceof Uint8Array) return { $bytes: Buffer.from(value).toString("base64") };
   if (Array.isArray(value)) return value.map(encodeWire);
   if (isFields(value))
@@ -76,12 +76,12 @@ export function encodeWire(value: Value | undefined): unknown {
  * Encodes a value for `format: "json"`, ready for JSON.stringify: an int64 becomes a decimal string, and bytes become
  * base64.
  */
-export function encodeClean(value: Value | undefined): unknown {
+export function encodeCleanJson(value: Value | undefined): unknown {
   if (typeof value === "bigint") return value.toString();
-  if (typeof value === "number") return special(value) && !Object.is(value, -0) ? String(value) : value;
+  if (typeof value === "number") return isSpecialFloat(value) && !Object.is(value, -0) ? String(value) : value;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
-  if (Array.isArray(value)) return value.map(encodeClean);
+  if (Array.isArray(value)) return value.map(encodeCleanJson);
   if (isFields(value))
-    return Object.fromEntries(Object.entries(value).map(([name, content]) => [name, encodeClean(content)]));
+    return Object.fromEntries(Object.entries(value).map(([name, content]) => [name, encodeCleanJson(content)]));
   return value;
 }

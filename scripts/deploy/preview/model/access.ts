@@ -31,7 +31,7 @@ export function accessModel(env: Environment): AccessModel {
     grants: policy.grants.map(({ src, dst, ip, via, purpose }) => ({
       from: src,
       to: dst,
-      ports: portsText(ip),
+      ports: formatPortsByProtocol(ip),
       via: via ?? [],
       purpose,
     })),
@@ -42,7 +42,7 @@ export function accessModel(env: Environment): AccessModel {
 }
 
 /** Groups ports by protocol: ["tcp:3000", "tcp:8787", "tcp:53", "udp:53"] becomes "tcp 3000 8787 53, udp 53". */
-function portsText(ip: readonly string[]): string {
+function formatPortsByProtocol(ip: readonly string[]): string {
   const byProtocol = new Map<string, string[]>();
   for (const entry of ip) {
     const [protocol, port] = entry.includes(":") ? entry.split(":") : ["", entry === "*" ? "every port" : entry];

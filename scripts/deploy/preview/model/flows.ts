@@ -8,12 +8,12 @@ import type { Environment } from "../../../../environments/schema";
 import { pluralize } from "../../../command/format";
 import { groupBy } from "../../../command/collections";
 
-export type PartyKind = "people" | "job" | "cluster" | "outside";
+export type ParticipantKind = "people" | "job" | "cluster" | "outside";
 
 /** A caller or callee in the topology: a group of people, a job, the Nomad cluster, or an external system. */
-export interface Party {
+export interface FlowParticipant {
   readonly id: string;
-  readonly kind: PartyKind;
+  readonly kind: ParticipantKind;
   readonly label: string;
   readonly detail: string;
 }
@@ -28,7 +28,7 @@ export interface Flow {
 }
 
 /** Ids of the topology's callers and callees that are not jobs. */
-export const PARTIES = {
+export const PARTICIPANT_IDS = {
   users: "users",
   operators: "operators",
   nomad: "nomad",
@@ -39,7 +39,7 @@ export const PARTIES = {
 } as const;
 
 /** Returns the callers and callees that are not jobs, in drawing order. */
-export function otherParties(env: Environment): Party[] {
+export function nonJobParticipants(env: Environment): FlowParticipant[] {
   const { tailnet, legacy } = env;
   // The Nomad voters are the app nodes and the witness.
   const voters = env.nodes.length + 1;
@@ -50,18 +50,18 @@ export function otherParties(env: Environment): Party[] {
   return [
     ...(tailnet.enabled
       ? [
-          { id: PARTIES.users, kind: "people" as const, label: "Users", detail: tailnet.userGroup },
-          { id: PARTIES.operators, kind: "people" as const, label: "Operators", detail: tailnet.operatorGroup },
+          { id: PARTICIPANT_IDS.users, kind: "people" as const, label: "Users", detail: tailnet.userGroup },
+          { id: PARTICIPANT_IDS.operators, kind: "people" as const, label: "Operators", detail: tailnet.operatorGroup },
         ]
       : []),
     {
-      id: PARTIES.nomad,
+      id: PARTICIPANT_IDS.nomad,
       kind: "cluster",
       label: "Nomad servers",
       detail: `quorum ${Math.floor(voters / 2) + 1} of ${voters}`,
     },
     {
-      id: PARTIES.consul,
+      id: PARTICIPANT_IDS.consul,
       kind: "outside",
       label: "Consul",
       detail: consulOnNodes
@@ -69,10 +69,17 @@ export function otherParties(env: Environment): Party[] {
         : existing(env.consul.servers.length),
     },
     ...(env.vault
-      ? [{ id: PARTIES.vault, kind: "outside" as const, label: "Vault", detail: existing(env.vault.servers.length) }]
+      ? [
+          {
+            id: PARTICIPANT_IDS.vault,
+            kind: "outside" as const,
+            label: "Vault",
+            detail: existing(env.vault.servers.length),
+          },
+        ]
       : []),
     {
-      id: PARTIES.exchanges,
+      id: PARTICIPANT_IDS.exchanges,
       kind: "outside",
       label: "Exchanges",
       detail: tailnet.enabled && tailnet.exitNodeTag ? `via ${tailnet.exitNodeTag}` : "direct from the nodes",
@@ -81,7 +88,7 @@ export function otherParties(env: Environment): Party[] {
       ? []
       : [
           {
-            id: PARTIES.legacy,
+            id: PARTICIPANT_IDS.legacy,
             kind: "outside" as const,
             label: "Legacy processes",
             detail: legacy.host.node === undefined ? legacy.host.tailnetAddress : `on ${legacy.host.node}`,
@@ -91,8 +98,8 @@ export function otherParties(env: Environment): Party[] {
 }
 
 /** Returns all network flows, merged into one per caller and callee. */
-export function flows(env: Environment, specs: readonly JobSpec[]): Flow[] {
-  const all = [...peopleFlows(env, specs), ...specs.flatMap((spec) => jobFlows(env, spec, specs))];
+export function deriveNetworkFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
+  const all = [...userAndOperatorFlows(env, specs), ...specs.flatMap((spec) => jobFlows(env, spec, specs))];
   return [...groupBy(all, ({ from, to }) => `${from} ${to}`).values()].map((pair) => pair.reduce(mergeFlows));
 }
 
@@ -125,13 +132,14 @@ function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): F
   for (const [, port] of text.matchAll(
     new RegExp(`\\b${env.legacy.host.tailnetAddress.replace(/\./g, "\\.")}:(\\d+)`, "g"),
   )) {
-    if (!env.legacy.retired) found.push({ from, to: PARTIES.legacy, ports: [port], what: "until traffic is switched" });
+    if (!env.legacy.retired)
+      found.push({ from, to: PARTICIPANT_IDS.legacy, ports: [port], what: "until traffic is switched" });
   }
-  return [...found, ...secretFlows(env, from, specs), ...clusterFlows(env, spec)];
+  return [...found, ...flowsImpliedBySecrets(env, from, specs), ...clusterFlows(env, spec)];
 }
 
 /** Infers a job's flows to Postgres and the exchanges from the secrets that it may read. */
-function secretFlows(env: Environment, from: JobName, specs: readonly JobSpec[]): Flow[] {
+function flowsImpliedBySecrets(env: Environment, from: JobName, specs: readonly JobSpec[]): Flow[] {
   const reads = (field: string): boolean =>
     SECRETS.some((secret) => secret.field === field && secret.readers.includes(from));
   return [
@@ -139,7 +147,7 @@ function secretFlows(env: Environment, from: JobName, specs: readonly JobSpec[])
       ? [{ from, to: JOBS.postgres, ports: [String(env.ports.postgres)], what: "via the secret TIMESCALE_URL" }]
       : []),
     ...(reads("BINGX_API_KEY")
-      ? [{ from, to: PARTIES.exchanges, ports: ["443"], what: "with its exchange keys" }]
+      ? [{ from, to: PARTICIPANT_IDS.exchanges, ports: ["443"], what: "with its exchange keys" }]
       : []),
   ];
 }
@@ -150,17 +158,17 @@ function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Flow
       ? [
           {
             from: id,
-            to: PARTIES.vault,
+            to: PARTICIPANT_IDS.vault,
             ports: [String(CLUSTER_PORTS.vault)],
             what: "reads its secrets with its workload identity",
           },
         ]
       : []),
     ...(!env.vault && secretPathsFor(id).length > 0
-      ? [{ from: id, to: PARTIES.nomad, ports: [], what: "reads its secrets with its workload identity" }]
+      ? [{ from: id, to: PARTICIPANT_IDS.nomad, ports: [], what: "reads its secrets with its workload identity" }]
       : []),
     ...(tasks.some((task) => task.readsConsul)
-      ? [{ from: id, to: PARTIES.consul, ports: [], what: "reads Consul through its node's agent" }]
+      ? [{ from: id, to: PARTICIPANT_IDS.consul, ports: [], what: "reads Consul through its node's agent" }]
       : []),
   ];
 }
@@ -169,7 +177,7 @@ function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Flow
  * Returns the flows that the tailnet policy grants to users and operators, by matching each granted port to its
  * listener.
  */
-function peopleFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
+function userAndOperatorFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
   if (!hasTailnet(env)) return [];
   const { tailnet, legacy } = env;
   const tags = tailnetTags(env);
@@ -179,14 +187,20 @@ function peopleFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
       tags: [tags.app, tags.db],
       ports: spec.group.ports.flatMap((p) => (p.static === undefined ? [] : [Number(p.static)])),
     })),
-    { to: PARTIES.nomad, tags: [tags.server], ports: [CLUSTER_PORTS.nomadHttp] },
-    { to: PARTIES.consul, tags: consulServers(env), ports: [CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.consulHttps] },
-    ...(env.vault ? [{ to: PARTIES.vault, tags: vaultServers(env), ports: [CLUSTER_PORTS.vault] }] : []),
-    ...(legacy.retired ? [] : [{ to: PARTIES.legacy, tags: legacyHost(env), ports: [...Object.values(legacy.ports)] }]),
+    { to: PARTICIPANT_IDS.nomad, tags: [tags.server], ports: [CLUSTER_PORTS.nomadHttp] },
+    {
+      to: PARTICIPANT_IDS.consul,
+      tags: consulServers(env),
+      ports: [CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.consulHttps],
+    },
+    ...(env.vault ? [{ to: PARTICIPANT_IDS.vault, tags: vaultServers(env), ports: [CLUSTER_PORTS.vault] }] : []),
+    ...(legacy.retired
+      ? []
+      : [{ to: PARTICIPANT_IDS.legacy, tags: legacyHost(env), ports: [...Object.values(legacy.ports)] }]),
   ];
   const people = [
-    { id: PARTIES.users, group: tailnet.userGroup },
-    { id: PARTIES.operators, group: tailnet.operatorGroup },
+    { id: PARTICIPANT_IDS.users, group: tailnet.userGroup },
+    { id: PARTICIPANT_IDS.operators, group: tailnet.operatorGroup },
   ];
   return people.flatMap(({ id, group }) =>
     listeners.flatMap((listener) => {

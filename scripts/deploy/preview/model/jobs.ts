@@ -53,15 +53,15 @@ export function jobModel(env: Environment, key: JobKey, spec: JobSpec, stack: st
     id: spec.id,
     stack,
     kind: group.kind,
-    count: copies(group, nodes),
+    count: countAllocations(group, nodes),
     nodes,
-    copies: copiesText(group),
+    copies: describeCount(group),
     placement: placementText(env, group, nodes),
     health: [...new Set(group.services.map(({ check }) => probeText(check)))],
-    checkedEvery: only(group.services.map(({ check }) => `${check.interval}`)),
-    update: updateText(group),
-    updateLimit: updateLimitText(group),
-    failure: failureText(group),
+    checkedEvery: sharedValueOrEmpty(group.services.map(({ check }) => `${check.interval}`)),
+    update: describeUpdateStrategy(group),
+    updateLimit: describeUpdateDeadline(group),
+    failure: describeRestartPolicy(group),
     ports: group.ports.map((p) => ({ label: p.label, to: p.to, node: p.static })),
     volume: group.volume?.source,
     resources: resourcesText(group),
@@ -76,7 +76,7 @@ function mayRunOn(group: GroupSpec, node: string): boolean {
     .every((c) => (c.operator === "=") === (c.value === node));
 }
 
-function copies(group: GroupSpec, nodes: readonly string[]): number {
+function countAllocations(group: GroupSpec, nodes: readonly string[]): number {
   switch (group.kind) {
     case "replicated":
       return group.count;
@@ -89,7 +89,7 @@ function copies(group: GroupSpec, nodes: readonly string[]): number {
   }
 }
 
-function copiesText(group: GroupSpec): string {
+function describeCount(group: GroupSpec): string {
   switch (group.kind) {
     case "replicated":
       return String(group.count);
@@ -123,7 +123,7 @@ function probeText({ type, path }: Probe): string {
   return type === "http" ? `GET ${path}` : "TCP";
 }
 
-function updateText(group: GroupSpec): string {
+function describeUpdateStrategy(group: GroupSpec): string {
   switch (group.kind) {
     case "replicated":
       return `${group.canary.count} canary, ${group.canary.autoPromote ? "automatic" : "manual promotion"}`;
@@ -137,13 +137,13 @@ function updateText(group: GroupSpec): string {
   }
 }
 
-function updateLimitText(group: GroupSpec): string {
+function describeUpdateDeadline(group: GroupSpec): string {
   if (runsAtTimes(group)) return "";
   const { minHealthyTime, healthyDeadline, autoRevert } = group.update;
   return `healthy for ${minHealthyTime} within ${healthyDeadline}, ${autoRevert ? "else reverted" : "else not reverted"}`;
 }
 
-function failureText(group: GroupSpec): string {
+function describeRestartPolicy(group: GroupSpec): string {
   const { attempts, interval, mode } = group.restart;
   const here = `${attempts} restarts in ${interval}`;
   if (mode === "delay") return `${here}, repeated indefinitely`;
@@ -157,7 +157,7 @@ function resourcesText({ tasks }: GroupSpec): string {
 }
 
 /** Returns the value that all items share, or "" if they differ or the list is empty. */
-function only(values: readonly string[]): string {
+function sharedValueOrEmpty(values: readonly string[]): string {
   const [first, ...others] = new Set(values);
   return others.length ? "" : (first ?? "");
 }

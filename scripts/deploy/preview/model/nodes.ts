@@ -20,7 +20,7 @@ export function nodeModels(env: Environment): NodeModel[] {
       address: node.tailnetAddress,
       role: "app" as const,
       data: node.name === env.dataPlane.node,
-      runs: `Nomad server and client, ${consulOn(env, node)}, Docker`,
+      runs: `Nomad server and client, ${describeConsulRole(env, node)}, Docker`,
       machine: "exists already",
     })),
     {
@@ -28,13 +28,16 @@ export function nodeModels(env: Environment): NodeModel[] {
       address: env.witness.tailnetAddress,
       role: "witness",
       data: false,
-      runs: `Nomad server, ${consulOn(env, env.witness)}; no jobs`,
+      runs: `Nomad server, ${describeConsulRole(env, env.witness)}; no jobs`,
       machine: env.vultr.enabled ? `Vultr ${env.vultr.plan} in ${env.vultr.region}` : "exists already",
     },
   ];
 }
 
-function consulOn(env: Environment, node: { readonly name: string; readonly tailnetAddress?: string }): string {
+function describeConsulRole(
+  env: Environment,
+  node: { readonly name: string; readonly tailnetAddress?: string },
+): string {
   if (!hasExistingConsul(env, node.name)) return "Consul agent";
   return `existing Consul ${env.consul.servers.some((server) => server === node.tailnetAddress) ? "server" : "agent"}`;
 }

@@ -3,7 +3,7 @@ import { pathsThatMustExist, SECRETS, secretVariable, type Secret } from "../../
 import { jobsOf } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { groupBy } from "../../../command/collections";
-import { needsOf, stateOf } from "../../../keys/secrets/state";
+import { missingSecretsByJob, computeSecretsState } from "../../../keys/secrets/state";
 
 export interface SecretPathModel {
   /** The secret's path, in the form that `vault kv get` or `nomad var get` accepts. */
@@ -19,7 +19,7 @@ export function secretModels(env: Environment): SecretPathModel[] {
   const deployed = jobsOf(env);
   // An environment can require what the catalog calls optional. No job waits for a secret that only operators read.
   const needed = new Set(
-    needsOf(stateOf(env, new Map())).flatMap(({ job, lacks }) =>
+    missingSecretsByJob(computeSecretsState(env, new Map())).flatMap(({ job, lacks }) =>
       job === "operator" ? [] : lacks.map(({ secret }) => secret.field),
     ),
   );

@@ -15,7 +15,7 @@ export interface StackModel {
   readonly constructs: readonly ConstructModel[];
   /** Number of data sources, excluding remote state. */
   readonly lookups: number;
-  readonly reads: readonly Crossing[];
+  readonly reads: readonly CrossStackReference[];
 }
 
 export interface ConstructModel {
@@ -26,7 +26,7 @@ export interface ConstructModel {
 }
 
 /** A cross-stack reference: an output of one stack that another stack reads. */
-export interface Crossing {
+export interface CrossStackReference {
   readonly from: string;
   /** The referenced attribute in the source stack, such as "tls_self_signed_cert.ca.cert_pem". */
   readonly value: string;
@@ -38,15 +38,15 @@ export interface Crossing {
 export function stackModels(stacks: Readonly<Record<string, SynthesizedStack>>): StackModel[] {
   return deployOrder(stacks).map((id) => {
     const { terraform } = stacks[id];
-    const resources = blocks(terraform.resource);
+    const resources = listNamedBlocks(terraform.resource);
     return {
       id,
       after: directDependencies(id, stacks),
       resources: resources.length,
       kept: resources.filter(({ block }) => block.lifecycle?.prevent_destroy === true).length,
       constructs: constructModels(id, resources),
-      lookups: blocks(terraform.data).filter(({ type }) => type !== REMOTE_STATE).length,
-      reads: crossings(id, stacks),
+      lookups: listNamedBlocks(terraform.data).filter(({ type }) => type !== REMOTE_STATE).length,
+      reads: findCrossStackReferences(id, stacks),
     };
   });
 }
@@ -64,7 +64,7 @@ interface NamedBlock {
   readonly block: TerraformBlocks[string][string];
 }
 
-function blocks(byType: TerraformBlocks = {}): NamedBlock[] {
+function listNamedBlocks(byType: TerraformBlocks = {}): NamedBlock[] {
   return Object.entries(byType).flatMap(([type, named]) =>
     Object.entries(named).map(([name, block]) => ({ type, name, block })),
   );
@@ -104,13 +104,16 @@ function constructModels(stack: string, resources: readonly NamedBlock[]): Const
     }));
 }
 
-const CROSSING =
+const CROSS_STACK_REFERENCE =
   /data\.terraform_remote_state\.cross-stack-reference-input-([A-Za-z0-9_-]+)\.outputs\.([A-Za-z0-9_-]+)/g;
 
-function crossings(id: string, stacks: Readonly<Record<string, SynthesizedStack>>): Crossing[] {
+function findCrossStackReferences(
+  id: string,
+  stacks: Readonly<Record<string, SynthesizedStack>>,
+): CrossStackReference[] {
   const uses = new Map<string, { from: string; value: string; usedBy: Set<string> }>();
-  for (const [where, text] of usedTexts(stacks[id].terraform)) {
-    for (const [reference, from, output] of text.matchAll(CROSSING)) {
+  for (const [where, text] of listStringsByBlock(stacks[id].terraform)) {
+    for (const [reference, from, output] of text.matchAll(CROSS_STACK_REFERENCE)) {
       const use = uses.get(reference) ?? {
         from,
         value: outputValue(stacks[from]?.terraform, output),
@@ -132,20 +135,20 @@ function outputValue(terraform: TerraformJson | undefined, output: string): stri
 }
 
 /** Lists every string in a stack's configuration, paired with the name of the block that contains it. */
-function usedTexts(terraform: TerraformJson): (readonly [string, string])[] {
+function listStringsByBlock(terraform: TerraformJson): (readonly [string, string])[] {
   const providers = Object.entries(terraform.provider ?? {}).flatMap(([name, config]) =>
-    texts(config).map((text) => [`provider ${name}`, text] as const),
+    collectStrings(config).map((text) => [`provider ${name}`, text] as const),
   );
-  const others = [...blocks(terraform.resource), ...blocks(terraform.data)].flatMap(({ type, name, block }) =>
-    texts(block).map((text) => [`${type}.${name}`, text] as const),
+  const others = [...listNamedBlocks(terraform.resource), ...listNamedBlocks(terraform.data)].flatMap(
+    ({ type, name, block }) => collectStrings(block).map((text) => [`${type}.${name}`, text] as const),
   );
   const locals = Object.entries((terraform.locals ?? {}) as Readonly<Record<string, unknown>>).flatMap(
-    ([name, value]) => texts(value).map((text) => [`local ${name}`, text] as const),
+    ([name, value]) => collectStrings(value).map((text) => [`local ${name}`, text] as const),
   );
   return [...providers, ...locals, ...others];
 }
 
-function texts(value: unknown): string[] {
+function collectStrings(value: unknown): string[] {
   if (typeof value === "string") return [value];
-  return value && typeof value === "object" ? Object.values(value).flatMap(texts) : [];
+  return value && typeof value === "object" ? Object.values(value).flatMap(collectStrings) : [];
 }

@@ -17,7 +17,7 @@ export interface DocumentProps {
 }
 
 /** Returns the complete HTML document. */
-export function documentPage({ title, style, header, sections }: DocumentProps): string {
+export function renderHtmlDocument({ title, style, header, sections }: DocumentProps): string {
   return html`<!doctype html>
 <html lang="en">
 <head>

@@ -14,14 +14,14 @@ export function html(parts: TemplateStringsArray, ...contents: readonly Content[
 }
 
 /** Marks text as HTML without escaping it. Never pass values from an environment file. */
-export function raw(text: string): Html {
+export function rawHtml(text: string): Html {
   return new Html(text);
 }
 
 function render(content: Content): string {
   if (content instanceof Html) return content.text;
   if (typeof content === "object") return content.map(render).join("");
-  return escaped(String(content));
+  return escapeHtml(String(content));
 }
 
 const ENTITIES: Readonly<Record<string, string>> = {
@@ -32,6 +32,6 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": "&#39;",
 };
 
-function escaped(text: string): string {
+function escapeHtml(text: string): string {
   return text.replace(/[&<>"']/g, (character) => ENTITIES[character]);
 }

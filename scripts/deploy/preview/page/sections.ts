@@ -2,38 +2,44 @@
 import type { PlatformModel } from "../model";
 import type { StackModel } from "../model/stacks";
 import { topologySvg } from "../topology";
-import { stackFacts, crossingLines, digest, listed, sharedByJobs } from "../words";
+import {
+  summarizeStack,
+  mergeCrossStackReferences,
+  overviewLines,
+  joinWithAnd,
+  findSharedJobSettings,
+} from "../shared-text";
 import { pluralize } from "../../../command/format";
 import type { Section } from "./document";
-import { html, raw, type Html } from "./html";
+import { html, rawHtml, type Html } from "./html";
 import { dataTable } from "./table";
 
-export function sections(model: PlatformModel): Section[] {
+export function previewSections(model: PlatformModel): Section[] {
   return [
-    { id: "topology", title: "Topology", body: topology(model) },
-    { id: "stacks", title: "Stacks", body: stacks(model) },
-    { id: "jobs", title: "Jobs", body: jobs(model) },
-    { id: "access", title: "Access", body: access(model) },
-    { id: "secrets", title: "Secrets", body: secrets(model) },
-    { id: "images", title: "Images", body: images(model) },
-    { id: "rules", title: "Rules", body: rules(model) },
+    { id: "topology", title: "Topology", body: renderTopologySection(model) },
+    { id: "stacks", title: "Stacks", body: renderStacksSection(model) },
+    { id: "jobs", title: "Jobs", body: renderJobsSection(model) },
+    { id: "access", title: "Access", body: renderAccessSection(model) },
+    { id: "secrets", title: "Secrets", body: renderSecretsSection(model) },
+    { id: "images", title: "Images", body: renderImagesSection(model) },
+    { id: "rules", title: "Rules", body: renderGuardrailsSection(model) },
   ];
 }
 
-export function digestList(model: PlatformModel): Html {
-  return html`<dl class="digest">${digest(model).map(({ about, text, attention }) => {
-    const kind = raw(attention ? ' class="attention"' : "");
+export function renderOverview(model: PlatformModel): Html {
+  return html`<dl class="digest">${overviewLines(model).map(({ about, text, attention }) => {
+    const kind = rawHtml(attention ? ' class="attention"' : "");
     return html`<dt${kind}>${about}</dt><dd${kind}>${text}</dd>
 `;
   })}</dl>`;
 }
 
-function topology(model: PlatformModel): Html {
+function renderTopologySection(model: PlatformModel): Html {
   const names = new Map(model.parties.map(({ id, label }) => [id, label]));
   const rows = model.flows.map(({ from, to, ports, what }) => [
     names.get(from) ?? from,
     names.get(to) ?? to,
-    code(ports.length ? ports.join(" ") : "any"),
+    renderCode(ports.length ? ports.join(" ") : "any"),
     what,
   ]);
   return html`<figure>
@@ -46,7 +52,7 @@ ${dataTable(
   ["node", "address", "runs", "machine"],
   model.nodes.map(({ name, address, runs, machine }) => [
     name,
-    address ? code(address) : "known after apply",
+    address ? renderCode(address) : "known after apply",
     runs,
     machine,
   ]),
@@ -54,8 +60,8 @@ ${dataTable(
 <details><summary>As a table: ${pluralize(model.flows.length, "flow")}</summary>${dataTable("flows", ["from", "to", "port", "how"], rows)}</details>`;
 }
 
-function stacks(model: PlatformModel): Html {
-  const crossings = crossingLines(model);
+function renderStacksSection(model: PlatformModel): Html {
+  const crossings = mergeCrossStackReferences(model);
   return html`<p>Deployed in this order; each waits for the one before it.</p>
 <ol class="stacks">${model.stacks.map(stackCard)}</ol>
 <h3 class="above-table">Cross-stack references</h3>
@@ -64,7 +70,7 @@ ${
     ? dataTable(
         "crossings",
         ["from", "to", "value", "for"],
-        crossings.map(({ from, to, value, usedBy }) => [from, listed(to), code(value), listed(usedBy)]),
+        crossings.map(({ from, to, value, usedBy }) => [from, joinWithAnd(to), renderCode(value), joinWithAnd(usedBy)]),
       )
     : html`<p>None: every value is known at synth.</p>`
 }`;
@@ -72,7 +78,7 @@ ${
 
 function stackCard(stack: StackModel, index: number): Html {
   const { id, constructs } = stack;
-  return html`<li><h3><span class="order">${index + 1}</span>${id}</h3><p>${stackFacts(stack)}</p>
+  return html`<li><h3><span class="order">${index + 1}</span>${id}</h3><p>${summarizeStack(stack)}</p>
 <dl class="constructs">${constructs.map(
     (
       construct,
@@ -82,25 +88,25 @@ function stackCard(stack: StackModel, index: number): Html {
 `;
 }
 
-function jobs(model: PlatformModel): Html {
-  const shared = sharedByJobs(model);
+function renderJobsSection(model: PlatformModel): Html {
+  const shared = findSharedJobSettings(model);
   const rows = model.jobs.map((job) => [
     html`${job.id}<small>stack ${job.stack}</small>`,
     job.copies,
     html`${job.placement}<small>${job.resources}${job.kept ? ", protected" : ""}</small>`,
-    html`${job.health.map((check) => html`<div>${code(check)}</div>`)}${shared.checkedEvery || !job.checkedEvery ? raw("") : html`<small>every ${job.checkedEvery}</small>`}`,
+    html`${job.health.map((check) => html`<div>${renderCode(check)}</div>`)}${shared.checkedEvery || !job.checkedEvery ? rawHtml("") : html`<small>every ${job.checkedEvery}</small>`}`,
     html`${job.update}<small>${shared.updateLimit || !job.updateLimit ? "" : `${job.updateLimit}; `}on failure ${job.failure}</small>`,
     html`<small>${job.why}</small>`,
   ]);
   return html`<p>Count, placement, health check and update strategy of each job. ${shared.sentence}</p>${dataTable("jobs", ["job", "count", "placement", "health", "update", "why"], rows)}`;
 }
 
-function access({ access: model }: PlatformModel): Html {
+function renderAccessSection({ access: model }: PlatformModel): Html {
   if (!model.enabled) return html`<p>No tailnet policy: ${model.reason}.</p>`;
   const rows = model.grants.map(({ from, to, ports, via, purpose }) => [
-    codes(from),
-    codes(to),
-    html`${code(ports)}${via.length ? html`<small>via ${via.join(" ")}</small>` : raw("")}`,
+    renderCodeLines(from),
+    renderCodeLines(to),
+    html`${renderCode(ports)}${via.length ? html`<small>via ${via.join(" ")}</small>` : rawHtml("")}`,
     purpose,
   ]);
   return html`<p>Access rules of tailnet ${model.tailnet}. Everything else is denied; ${pluralize(model.tests, "test")} in the policy verify that.</p>
@@ -108,26 +114,26 @@ function access({ access: model }: PlatformModel): Html {
     ...model.groups.map(({ name, members }) => [name, members]),
     ...model.devices.map(({ name, tags }) => [name, tags]),
   ].map(
-    ([name, is]) => html`<dt>${name}</dt><dd class="mono">${listed(is as readonly string[])}</dd>
+    ([name, is]) => html`<dt>${name}</dt><dd class="mono">${joinWithAnd(is as readonly string[])}</dd>
 `,
   )}</dl>
 ${dataTable("grants", ["from", "to", "ports", "why"], rows)}`;
 }
 
-function secrets({ secrets: paths, secretStore }: PlatformModel): Html {
+function renderSecretsSection({ secrets: paths, secretStore }: PlatformModel): Html {
   const rows = paths.map(({ path, mustExist, readers, fields }) => [
-    html`${code(path)}${mustExist && !fields.some((f) => f.required) ? html`<small>the path must exist, even if it is empty</small>` : ""}`,
-    html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${code(field)}<small>${required ? "required" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
+    html`${renderCode(path)}${mustExist && !fields.some((f) => f.required) ? html`<small>the path must exist, even if it is empty</small>` : ""}`,
+    html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${renderCode(field)}<small>${required ? "required" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
     readers.length ? readers.join(", ") : "operators only",
   ]);
   return html`<p>Secrets and their paths in ${secretStore}. The first deploy creates the generated and derived ones, and prompts for the operator's.</p>${dataTable("secrets", ["path", "fields", "read by"], rows)}`;
 }
 
-function images(model: PlatformModel): Html {
+function renderImagesSection(model: PlatformModel): Html {
   const rows = model.images.map(({ repository, digest: pinned, tag, jobs: users }) => [
-    code(repository),
+    renderCode(repository),
     pinned ? html`<span class="state">pinned</span>` : html`<span class="state attention">no digest</span>`,
-    pinned ? code(pinned) : `to be resolved from ${tag}`,
+    pinned ? renderCode(pinned) : `to be resolved from ${tag}`,
     users.join(", "),
   ]);
   const consequence = model.requireImageDigests
@@ -136,23 +142,23 @@ function images(model: PlatformModel): Html {
   return html`<p>Digests are kept in images.lock.json. ${consequence}</p>${dataTable("images", ["image", "state", "digest", "run by"], rows)}`;
 }
 
-function rules(model: PlatformModel): Html {
+function renderGuardrailsSection(model: PlatformModel): Html {
   return html`<p>${pluralize(model.rules.length, "guardrail")} passed for ${pluralize(model.jobs.length, "job")}. A violation fails the synth, so it cannot be deployed.</p>
 <ul class="rules">${model.rules.map(
-    ({ rule }) => html`<li>${withCode(rule)}</li>
+    ({ rule }) => html`<li>${renderBackticksAsCode(rule)}</li>
 `,
   )}</ul>`;
 }
 
-function code(text: string): Html {
+function renderCode(text: string): Html {
   return html`<code>${text}</code>`;
 }
 
-function codes(texts: readonly string[]): Html {
-  return html`${texts.map((text) => html`<div>${code(text)}</div>`)}`;
+function renderCodeLines(texts: readonly string[]): Html {
+  return html`${texts.map((text) => html`<div>${renderCode(text)}</div>`)}`;
 }
 
 /** Renders text as HTML, with each part between backticks as a `<code>` element. */
-function withCode(text: string): Html {
-  return html`${text.split("`").map((part, index) => (index % 2 === 0 ? part : code(part)))}`;
+function renderBackticksAsCode(text: string): Html {
+  return html`${text.split("`").map((part, index) => (index % 2 === 0 ? part : renderCode(part)))}`;
 }

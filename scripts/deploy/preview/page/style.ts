@@ -1,25 +1,26 @@
 /** The preview page's style sheet: system fonts, light and dark themes, and layouts from phone to desktop width. */
-import { raw } from "./html";
+import { rawHtml } from "./html";
 
 /** Colors of the topology diagram's flow lines in the light theme. `DARK_HUES` has their dark counterparts. */
 const LIGHT_HUES = ["#9a7300", "#5d6675", "#2460b0", "#0d7f72", "#7448bd", "#b83257", "#bd5c08", "#44801c", "#087b9b"];
 const DARK_HUES = ["#e3b93f", "#a3adbd", "#74a9f0", "#4cc5b4", "#b394f0", "#f07f9d", "#f0a05a", "#93cf66", "#5cc3e0"];
 
 /** Number of distinct flow line colors. Further lines reuse them. */
-export const HUES = LIGHT_HUES.length;
+export const HUE_COUNT = LIGHT_HUES.length;
 
-const colours = (hues: readonly string[]): string => hues.map((hue, index) => `--hue${index}:${hue}`).join(";");
-const strokes = LIGHT_HUES.map((_, index) => `.hue${index}{stroke:var(--hue${index});--wire:var(--hue${index})}`).join(
-  "\n",
-);
+const formatHueVariables = (hues: readonly string[]): string =>
+  hues.map((hue, index) => `--hue${index}:${hue}`).join(";");
+const HUE_STROKE_RULES = LIGHT_HUES.map(
+  (_, index) => `.hue${index}{stroke:var(--hue${index});--wire:var(--hue${index})}`,
+).join("\n");
 
-export const STYLE = raw(`
+export const STYLE = rawHtml(`
 :root{color-scheme:light dark;
   --paper:#fbfaf7;--card:#fff;--ink:#1c1e22;--quiet:#5c626c;--line:#e3dfd5;--tint:#f3f0e8;--gold:#8a6700;--attention:#9a3c00;--attention-tint:#fdf0e2;
-  ${colours(LIGHT_HUES)}}
+  ${formatHueVariables(LIGHT_HUES)}}
 @media (prefers-color-scheme:dark){:root{
   --paper:#131519;--card:#1a1d22;--ink:#e8e6e0;--quiet:#a0a6b1;--line:#343943;--tint:#20242a;--gold:#e3b93f;--attention:#f5a765;--attention-tint:#33261a;
-  ${colours(DARK_HUES)}}}
+  ${formatHueVariables(DARK_HUES)}}}
 *{box-sizing:border-box}
 html{-webkit-text-size-adjust:100%;scroll-behavior:smooth;scroll-padding-top:3.25rem}
 body{margin:0;background:var(--paper);color:var(--ink);font:15px/1.55 system-ui,-apple-system,"Segoe UI",Roboto,"Helvetica Neue",Arial,sans-serif;font-variant-numeric:tabular-nums}
@@ -95,7 +96,7 @@ figcaption{margin:.75rem 0 1.25rem;color:var(--quiet);font-size:.88rem;max-width
 .wires .halo{stroke:var(--paper);stroke-width:3.4}
 .wires g:hover path{stroke-width:3}
 .wires circle,.wires .arrow{fill:var(--wire);stroke-width:1}
-${strokes}
+${HUE_STROKE_RULES}
 @media (max-width:760px){
   body{overflow-wrap:anywhere}
   .topology.wide{display:none}

@@ -10,10 +10,13 @@ export interface TableOptions {
 }
 
 /** A non-breaking space: prevents wrapping, and is printed as a regular space. */
-export const KEPT_TOGETHER = "\u00a0";
+export const NON_BREAKING_SPACE = "\u00a0";
 
 /** Formats rows as aligned lines without trailing spaces. */
-export function table(rows: readonly (readonly string[])[], { width, indent = 2, gap = 2 }: TableOptions): string[] {
+export function formatWrappedTable(
+  rows: readonly (readonly string[])[],
+  { width, indent = 2, gap = 2 }: TableOptions,
+): string[] {
   const widths = columnWidths(rows, width - indent, gap);
   return rows.flatMap((row) => {
     const cells = row.map((cell, column) => wrap(cell, widths[column]));
@@ -23,7 +26,7 @@ export function table(rows: readonly (readonly string[])[], { width, indent = 2,
         " ".repeat(indent) +
         cells.map((lines, column) => (lines[line] ?? "").padEnd(widths[column])).join(" ".repeat(gap))
       )
-        .replaceAll(KEPT_TOGETHER, " ")
+        .replaceAll(NON_BREAKING_SPACE, " ")
         .trimEnd(),
     );
   });
@@ -47,8 +50,8 @@ function columnWidths(rows: readonly (readonly string[])[], room: number, gap: n
 }
 
 /** Word-wraps a sentence, with the same indent as a table. */
-export function sentence(text: string, { width, indent = 2 }: TableOptions): string[] {
-  return table([[text]], { width, indent });
+export function formatParagraph(text: string, { width, indent = 2 }: TableOptions): string[] {
+  return formatWrappedTable([[text]], { width, indent });
 }
 
 /** Word-wraps text to `width` characters. A longer word gets its own line. */

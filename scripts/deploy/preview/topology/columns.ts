@@ -1,8 +1,8 @@
 /** Lays out the nodes as columns of the topology diagram. */
 import type { PlatformModel } from "../model";
 import type { NodeModel } from "../model/nodes";
-import { NOMAD_PORTS } from "./copies";
-import type { Measures } from "./layout";
+import { NOMAD_PORTS } from "./allocations";
+import type { LayoutDimensions } from "./layout";
 
 export interface Column {
   /** Id of the box that frames the column. */
@@ -20,21 +20,25 @@ export interface Column {
 const GAP = 10;
 
 /** @param left x coordinate of the first column, in pixels */
-export function columnsOf({ nodes }: PlatformModel, { width, witness }: Measures, left: number): Column[] {
+export function layOutNodeColumns(
+  { nodes }: PlatformModel,
+  { width, witness }: LayoutDimensions,
+  left: number,
+): Column[] {
   const apps = nodes.filter((node) => node.role === "app");
   const witnesses = nodes.filter((node) => node.role === "witness");
   const room = width - left - 1 - (witness ? witnesses.length * (witness + GAP) : 0);
   const each = (room - GAP * (apps.length - 1)) / apps.length;
-  const appColumns = apps.map((node, index) => column(node, left + index * (each + GAP), each, false));
+  const appColumns = apps.map((node, index) => nodeColumn(node, left + index * (each + GAP), each, false));
   const witnessColumns = witnesses.map((node, index) =>
     witness
-      ? column(node, left + room + GAP + index * (witness + GAP), witness, false)
-      : column(node, left, width - left - 1, true),
+      ? nodeColumn(node, left + room + GAP + index * (witness + GAP), witness, false)
+      : nodeColumn(node, left, width - left - 1, true),
   );
   return [...appColumns, ...witnessColumns];
 }
 
-function column(node: NodeModel, x: number, width: number, below: boolean): Column {
+function nodeColumn(node: NodeModel, x: number, width: number, below: boolean): Column {
   const role = node.role === "witness" ? "votes, runs no job" : node.data ? "jobs and data" : "jobs";
   const lines = [node.address ?? "known after apply", role, ...(below ? [`Nomad server ${NOMAD_PORTS}`] : [])];
   return {

@@ -29,7 +29,7 @@ export type TextStyle = "name" | "detail" | "port";
  * Metrics of each text style: font size in pixels, and an ordinary letter's width as a fraction of that size, for the
  * widest common system font.
  */
-export const TEXT: Readonly<
+export const TEXT_METRICS: Readonly<
   Record<TextStyle, { readonly size: number; readonly letter: number; readonly monospaced: boolean }>
 > = {
   name: { size: 12.5, letter: 0.72, monospaced: false },
@@ -63,7 +63,7 @@ export interface Drawing {
 
 /** Estimates a text's width in pixels. Overestimates, because the reader's fonts are unknown. */
 export function textWidth(text: string, style: TextStyle): number {
-  const { size, letter, monospaced } = TEXT[style];
+  const { size, letter, monospaced } = TEXT_METRICS[style];
   return [...text].reduce((sum, character) => sum + (monospaced ? 1 : relativeWidth(character)), 0) * size * letter;
 }
 
@@ -74,7 +74,7 @@ function relativeWidth(character: string): number {
 }
 
 /** Truncates text with an ellipsis if it does not fit in `width` pixels. */
-export function fitted(text: string, width: number, style: TextStyle): Pick<Label, "text" | "whole"> {
+export function truncateToWidth(text: string, width: number, style: TextStyle): Pick<Label, "text" | "whole"> {
   if (textWidth(text, style) <= width) return { text };
   let kept = [...text];
   while (kept.length > 1 && textWidth(`${kept.join("")}…`, style) > width) kept = kept.slice(0, -1);
@@ -82,7 +82,7 @@ export function fitted(text: string, width: number, style: TextStyle): Pick<Labe
 }
 
 /** Splits text into at most two lines. The second line may exceed `width`, and is truncated when it is drawn. */
-export function twoLines(text: string, width: number, style: TextStyle): string[] {
+export function splitIntoTwoLines(text: string, width: number, style: TextStyle): string[] {
   const words = text.split(" ");
   let first = words.length;
   while (first > 1 && textWidth(words.slice(0, first).join(" "), style) > width) first -= 1;

@@ -2,7 +2,7 @@
  * Groups flows into lanes: vertical lines beside the diagram's rows that connect callers to callees. Lanes never
  * overlap, so the diagram stays readable with any number of flows. Flows with the same callers share a lane.
  */
-import type { Flow, Party } from "../model/flows";
+import type { Flow, FlowParticipant } from "../model/flows";
 
 export interface Lane {
   readonly callers: readonly string[];
@@ -16,16 +16,16 @@ export interface Lane {
  * Groups flows into lanes, and assigns each lane a column.
  * @param rows the diagram's rows, top to bottom. A flow whose caller or callee has no row is omitted.
  */
-export function lanes(rows: readonly Party[], flows: readonly Flow[]): Lane[] {
+export function assignFlowsToLanes(rows: readonly FlowParticipant[], flows: readonly Flow[]): Lane[] {
   const row = new Map(rows.map((party, index) => [party.id, index]));
   const drawn = flows.filter((flow) => row.has(flow.from) && row.has(flow.to));
   const people = new Set(rows.filter((party) => party.kind === "people").map((party) => party.id));
   const groups = [
-    ...groupsOf(
+    ...groupFlows(
       drawn.filter((flow) => people.has(flow.from)),
       "from",
     ),
-    ...groupsOf(
+    ...groupFlows(
       drawn.filter((flow) => !people.has(flow.from)),
       "callers",
     ),
@@ -34,15 +34,15 @@ export function lanes(rows: readonly Party[], flows: readonly Flow[]): Lane[] {
   const joined = groups.map((group) => ({
     callers: byRow(group.map((flow) => flow.from)),
     called: byRow(group.map((flow) => flow.to)),
-    title: titleOf(group),
+    title: formatLaneTooltip(group),
   }));
-  return packed(joined, row);
+  return packLanesIntoColumns(joined, row);
 }
 
 /**
  * Groups flows into lanes: one per caller (`from`), or one per set of callees that have the same callers (`callers`).
  */
-function groupsOf(flows: readonly Flow[], by: "from" | "callers"): Flow[][] {
+function groupFlows(flows: readonly Flow[], by: "from" | "callers"): Flow[][] {
   const callersOf = (to: string): string =>
     flows
       .filter((flow) => flow.to === to)
@@ -57,7 +57,7 @@ function groupsOf(flows: readonly Flow[], by: "from" | "callers"): Flow[][] {
   return [...groups.values()];
 }
 
-function titleOf(group: readonly Flow[]): string {
+function formatLaneTooltip(group: readonly Flow[]): string {
   return group
     .map(({ from, to, ports, what }) => `${from} → ${to}${ports.length ? ` ${ports.join(" ")}` : ""}: ${what}`)
     .join("\n");
@@ -67,7 +67,7 @@ function titleOf(group: readonly Flow[]): string {
  * Assigns lanes to columns, with the shortest nearest to the rows. Lanes share a column if their row ranges do not
  * overlap.
  */
-function packed(joined: readonly Omit<Lane, "column">[], row: ReadonlyMap<string, number>): Lane[] {
+function packLanesIntoColumns(joined: readonly Omit<Lane, "column">[], row: ReadonlyMap<string, number>): Lane[] {
   const extent = ({ callers, called }: Omit<Lane, "column">): [number, number] => {
     const touched = [...callers, ...called].map((id) => row.get(id)!);
     return [Math.min(...touched), Math.max(...touched)];

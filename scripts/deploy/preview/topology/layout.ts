@@ -2,17 +2,17 @@
  * Lays out the topology diagram: rows are callers and callees, columns are nodes, and lanes (vertical lines) are flows.
  */
 import type { PlatformModel } from "../model";
-import type { Party } from "../model/flows";
-import { columnsOf } from "./columns";
-import { copiesOf } from "./copies";
+import type { FlowParticipant } from "../model/flows";
+import { layOutNodeColumns } from "./columns";
+import { placeAllocationBoxes } from "./allocations";
 import type { Drawing } from "./drawing";
-import { lanes } from "./lanes";
-import { noteOf } from "./notes";
-import { Sheet } from "./sheet";
-import { wiresOf } from "./wires";
+import { assignFlowsToLanes } from "./lanes";
+import { describeReachability } from "./notes";
+import { DiagramBuilder } from "./diagram-builder";
+import { routeWires } from "./wires";
 
 /** Dimensions of a diagram layout, in pixels. */
-export interface Measures {
+export interface LayoutDimensions {
   readonly width: number;
   /** Distance between lanes. */
   readonly lane: number;
@@ -24,30 +24,30 @@ export interface Measures {
   readonly wire: number;
 }
 
-export const WIDE: Measures = { width: 1120, lane: 16, names: 200, witness: 170, wire: 8 };
+export const WIDE_LAYOUT: LayoutDimensions = { width: 1120, lane: 16, names: 200, witness: 170, wire: 8 };
 /** Layout for phones. It fits the page's width, so that the diagram is not scaled down. */
-export const NARROW: Measures = { width: 358, lane: 7, names: 0, witness: 0, wire: 6 };
+export const NARROW_LAYOUT: LayoutDimensions = { width: 358, lane: 7, names: 0, witness: 0, wire: 6 };
 
 /** Width reserved for arrows between the lanes and the rows, in pixels. */
-const ARROWS = 18;
+const ARROW_AREA_WIDTH = 18;
 
-export function layout(model: PlatformModel, measures: Measures): Drawing {
-  const rows = ordered(model);
-  const drawn = lanes(rows, model.flows);
-  const gutter = (Math.max(-1, ...drawn.map((lane) => lane.column)) + 1) * measures.lane + ARROWS;
-  const columns = columnsOf(model, measures, gutter + (measures.names ? measures.names + 16 : 0));
-  const sheet = new Sheet(measures, gutter, columns);
+export function layOutTopology(model: PlatformModel, measures: LayoutDimensions): Drawing {
+  const rows = sortRows(model);
+  const drawn = assignFlowsToLanes(rows, model.flows);
+  const gutter = (Math.max(-1, ...drawn.map((lane) => lane.column)) + 1) * measures.lane + ARROW_AREA_WIDTH;
+  const columns = layOutNodeColumns(model, measures, gutter + (measures.names ? measures.names + 16 : 0));
+  const sheet = new DiagramBuilder(measures, gutter, columns);
   const room = (id: string): number =>
     (drawn.filter((lane) => lane.callers.includes(id) || lane.called.includes(id)).length + 1) * measures.wire;
 
   for (const party of rows.filter(({ kind }) => kind === "people"))
-    sheet.outsider(party, noteOf(model, party), room(party.id));
-  sheet.openNodes();
+    sheet.addExternalRow(party, describeReachability(model, party), room(party.id));
+  sheet.beginNodeColumns();
   for (const party of rows.filter(({ kind }) => kind === "job" || kind === "cluster"))
-    sheet.inside(party, copiesOf(model, party, columns), room(party.id));
-  sheet.closeNodes();
+    sheet.addClusterRow(party, placeAllocationBoxes(model, party, columns), room(party.id));
+  sheet.endNodeColumns();
   for (const party of rows.filter(({ kind }) => kind === "outside"))
-    sheet.outsider(party, noteOf(model, party), room(party.id));
+    sheet.addExternalRow(party, describeReachability(model, party), room(party.id));
 
   const { height, boxes, labels, anchors } = sheet;
   return {
@@ -55,12 +55,12 @@ export function layout(model: PlatformModel, measures: Measures): Drawing {
     height,
     boxes,
     labels,
-    wires: wiresOf(drawn, rows, anchors, (column) => gutter - ARROWS + 2 - column * measures.lane),
+    wires: routeWires(drawn, rows, anchors, (column) => gutter - ARROW_AREA_WIDTH + 2 - column * measures.lane),
   };
 }
 
 /** Returns the rows from top to bottom: people, jobs, the cluster, then external systems. */
-function ordered({ parties }: PlatformModel): Party[] {
+function sortRows({ parties }: PlatformModel): FlowParticipant[] {
   const rank = { people: 0, job: 1, cluster: 2, outside: 3 };
   return [...parties].sort((a, b) => rank[a.kind] - rank[b.kind]);
 }

@@ -3,10 +3,10 @@
  * them.
  */
 import type { PlatformModel } from "../model";
-import type { Party } from "../model/flows";
-import { listed } from "../words";
+import type { FlowParticipant } from "../model/flows";
+import { joinWithAnd } from "../shared-text";
 
-export function noteOf({ flows, parties }: PlatformModel, { id, kind }: Party): string {
+export function describeReachability({ flows, parties }: PlatformModel, { id, kind }: FlowParticipant): string {
   const names = new Map(parties.map((party) => [party.id, party.label]));
   const calls = kind === "people";
   const byPorts = new Map<string, string[]>();
@@ -14,6 +14,6 @@ export function noteOf({ flows, parties }: PlatformModel, { id, kind }: Party): 
     const key = ports.join(" ");
     byPorts.set(key, [...(byPorts.get(key) ?? []), names.get(calls ? to : from)!]);
   }
-  const parts = [...byPorts].map(([ports, others]) => `${listed(others)}${ports ? ` on ${ports}` : ""}`);
+  const parts = [...byPorts].map(([ports, others]) => `${joinWithAnd(others)}${ports ? ` on ${ports}` : ""}`);
   return parts.length ? `${calls ? "may reach" : "reached by"} ${parts.join("; ")}` : "";
 }

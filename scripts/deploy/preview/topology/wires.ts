@@ -1,5 +1,5 @@
 /** Computes the points at which flow lines meet the rows of the topology diagram. */
-import type { Party } from "../model/flows";
+import type { FlowParticipant } from "../model/flows";
 import type { WireEnd, Wires } from "./drawing";
 import type { Lane } from "./lanes";
 
@@ -11,11 +11,11 @@ export interface Anchor {
 }
 
 /** Space reserved for an arrowhead, in pixels. */
-const ARROW = 4;
+const ARROWHEAD_LENGTH = 4;
 
-export function wiresOf(
+export function routeWires(
   drawn: readonly Lane[],
-  rows: readonly Party[],
+  rows: readonly FlowParticipant[],
   anchors: ReadonlyMap<string, Anchor>,
   laneX: (column: number) => number,
 ): Wires[] {
@@ -35,7 +35,11 @@ export function wiresOf(
       const called = lane.called.includes(id);
       ends
         .get(lane)!
-        .push({ x: called ? x - ARROW : x, y: top + ((index + 1) / (meeting.length + 1)) * (bottom - top), called });
+        .push({
+          x: called ? x - ARROWHEAD_LENGTH : x,
+          y: top + ((index + 1) / (meeting.length + 1)) * (bottom - top),
+          called,
+        });
     });
   }
   // Assign colors from the outermost lane inward, so that neighboring lanes differ.

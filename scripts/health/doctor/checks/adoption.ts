@@ -10,10 +10,12 @@ import { probedNodes } from "../probe/plan";
 export function adoptionChecks(env: Environment): Check[] {
   if (!env.nomad.adopt) return [];
   const needs = probedNodes(env).map(({ user, host, port }) => `ssh ${user}@${host}:${port}`);
-  return [{ id: "nomad.adoption", target: "Nomad", title: "adoption of the existing cluster", needs, run }];
+  return [
+    { id: "nomad.adoption", target: "Nomad", title: "adoption of the existing cluster", needs, run: checkAdoption },
+  ];
 }
 
-async function run({ env, sshTarget, programOptions }: DoctorContext): Promise<Outcome> {
+async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext): Promise<Outcome> {
   const targets = new Map(probedNodes(env).map((node) => [node.name, sshTarget(node)]));
   if (!targets.has(env.witness.name))
     return fail(

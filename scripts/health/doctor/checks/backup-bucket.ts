@@ -9,12 +9,12 @@ import { parseS3Repository } from "../../../../contracts/s3-repository";
 import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { errorMessage } from "../../../command/format";
-import { gvfxFor } from "../../../command/invocation";
+import { gvfxInvocation } from "../../../command/invocation";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Connection } from "../../../systems/connection";
 import { findStoredSecret } from "../../../systems/secrets";
 import { runScript, SshFailure } from "../../../systems/ssh";
-import type { Check, NotChecked } from "../check";
+import type { Check, SkippedCheck } from "../check";
 import { probedNodes } from "../probe/plan";
 
 type S3Settings = NonNullable<Environment["dataPlane"]["backup"]["s3"]>;
@@ -24,21 +24,21 @@ export interface S3Key {
   readonly secretAccessKey: string;
 }
 
-const TITLE = "off-site bucket";
+const CHECK_TITLE = "off-site bucket";
 const KEY_FIELDS = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"] as const;
 const URL_LIFETIME_S = 120;
-const BODY = "gvfx doctor";
+const TEST_OBJECT_BODY = "gvfx doctor";
 /** The three HTTP methods that restic needs, each with its verb for messages. */
-const ACTIONS = { GET: "list", PUT: "write to", DELETE: "delete from" } as const;
+const METHOD_VERBS = { GET: "list", PUT: "write to", DELETE: "delete from" } as const;
 
 /** Returns the bucket check if the S3 key can be read, and otherwise the reason for skipping it. */
-export async function planBucketCheck(connection: Connection): Promise<{ checks: Check[]; skipped: NotChecked[] }> {
+export async function planBucketCheck(connection: Connection): Promise<{ checks: Check[]; skipped: SkippedCheck[] }> {
   const { env } = connection;
   const { s3 } = env.dataPlane.backup;
   if (!s3) return { checks: [], skipped: [] };
-  const skip = (why: string): { checks: Check[]; skipped: NotChecked[] } => {
-    const how = `store ${KEY_FIELDS.join(" and ")}, then with a token that reads them: ${gvfxFor(env.name)} doctor`;
-    return { checks: [], skipped: [{ title: `the ${TITLE}`, why, how }] };
+  const skip = (why: string): { checks: Check[]; skipped: SkippedCheck[] } => {
+    const how = `store ${KEY_FIELDS.join(" and ")}, then with a token that reads them: ${gvfxInvocation(env.name)} doctor`;
+    return { checks: [], skipped: [{ title: `the ${CHECK_TITLE}`, why, how }] };
   };
   let stored: (string | undefined)[];
   try {
@@ -59,7 +59,7 @@ export async function planBucketCheck(connection: Connection): Promise<{ checks:
       return inconclusive(`not checked: ${error.message}`, `Restore SSH access to ${node.name} first`);
     });
   const needs = [`ssh ${node.user}@${node.host}:${node.port}`];
-  return { checks: [{ id: "backup.bucket", target: "Backup", title: TITLE, needs, run }], skipped: [] };
+  return { checks: [{ id: "backup.bucket", target: "Backup", title: CHECK_TITLE, needs, run }], skipped: [] };
 }
 
 /**
@@ -94,17 +94,18 @@ export async function checkBucket(
         signQuery: true,
       }).sign();
       // A bucket with Object Lock requires the checksum.
-      const md5 = createHash("md5").update(BODY).digest("base64");
-      const upload = method === "PUT" ? ` --data-binary ${quoted(BODY)} --header 'Content-MD5: ${md5}'` : "";
+      const md5 = createHash("md5").update(TEST_OBJECT_BODY).digest("base64");
+      const upload =
+        method === "PUT" ? ` --data-binary ${quoted(TEST_OBJECT_BODY)} --header 'Content-MD5: ${md5}'` : "";
       return `send ${method} ${quoted(signed.url.href)}${upload}`;
     }),
   );
-  const lines = await onNode(`${SEND}${requests.join(" && ")} || true\n`);
+  const lines = await onNode(`${SEND_REQUEST_FUNCTION}${requests.join(" && ")} || true\n`);
   const responses = lines.map((line) => line.split("\t"));
   if (responses.filter(([, status]) => /^2\d\d$/.test(status)).length === requests.length)
     return pass(`${bucket} at ${endpoint} exists and is writable`);
 
-  const [method = "GET", status = "000", code = ""] = responses.findLast(([one]) => one in ACTIONS) ?? [];
+  const [method = "GET", status = "000", code = ""] = responses.findLast(([one]) => one in METHOD_VERBS) ?? [];
   if (status === "000")
     return fail(
       `the backup node cannot reach ${endpoint}: ${code}`,
@@ -115,7 +116,7 @@ export async function checkBucket(
       `${endpoint} has no bucket ${bucket}`,
       "Create it, or correct dataPlane.backup.s3.repository: the bucket follows the host",
     );
-  const detail = `the stored key cannot ${ACTIONS[method as keyof typeof ACTIONS]} ${bucket}: ${`${status} ${code}`.trim()}`;
+  const detail = `the stored key cannot ${METHOD_VERBS[method as keyof typeof METHOD_VERBS]} ${bucket}: ${`${status} ${code}`.trim()}`;
   if (Number(status) >= 500) return inconclusive(detail, "The provider failed: run gvfx doctor again");
   return fail(
     detail,
@@ -124,4 +125,4 @@ export async function checkBucket(
 }
 
 /** Defines the shell function `send`, which prints a request's method, status, and S3 error code or curl error. */
-const SEND = loadShellScript("scripts/health/doctor/checks/backup-bucket.sh");
+const SEND_REQUEST_FUNCTION = loadShellScript("scripts/health/doctor/checks/backup-bucket.sh");

@@ -3,23 +3,23 @@ import { consulAuthMethod } from "../../../../contracts/identity";
 import { kvPaths } from "../../../../contracts/kv";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { consulCurlHint, type ConsulServer } from "../../../systems/consul/client";
-import { OWN_AUTH_METHOD } from "../../../systems/vault-ownership";
+import { AUTH_METHOD_DESCRIPTION } from "../../../systems/vault-ownership";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
 import type { DoctorContext } from "../context";
-import { checkService, type Service } from "../../../systems/service-check";
-import { MAX_CONSUL_MINORS_BEHIND, MIN_TOKEN_LIFE, SERVER_CLOCK_SKEW } from "../thresholds";
-import { compareVersions, minorOf } from "../versions";
+import { checkService, type CheckedService } from "../../../systems/service-check";
+import { MAX_CONSUL_MINORS_BEHIND, MIN_TOKEN_LIFETIME, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
+import { compareVersions, majorMinorVersion } from "../versions";
 
-const TOKEN = "CONSUL_HTTP_TOKEN";
-const NEEDED =
+const TOKEN_VARIABLE = "CONSUL_HTTP_TOKEN";
+const REQUIRED_TOKEN_DESCRIPTION =
   'a token of the policy global-management, or one with acl = "write", operator = "read" and key_prefix "" { policy = "write" }';
-const GIVE_TOKEN = `export ${TOKEN}=<${NEEDED}>`;
+const SET_TOKEN_FIX = `export ${TOKEN_VARIABLE}=<${REQUIRED_TOKEN_DESCRIPTION}>`;
 
 export function consulChecks(env: Environment): Check[] {
   const { address } = env.consul;
-  const onNodes = runsOnNodes(env);
+  const onNodes = hasExistingConsulOnAnyNode(env);
   const check = (
     id: string,
     title: string,
@@ -29,12 +29,12 @@ export function consulChecks(env: Environment): Check[] {
     id: `consul.${id}`,
     target: "Consul",
     title,
-    needs: [address, ...(needsToken ? [TOKEN] : [])],
+    needs: [address, ...(needsToken ? [TOKEN_VARIABLE] : [])],
     run: async (context) => {
       if (needsToken && !context.credentials.consulToken)
-        return inconclusive(`not checked: ${TOKEN} is not set`, GIVE_TOKEN);
-      if (id !== "answers") return checkService(service(context), () => run(context), "consul.answers");
-      const outcome = await checkService(service(context), () => run(context));
+        return inconclusive(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX);
+      if (id !== "answers") return checkService(describeConsulService(context), () => run(context), "consul.answers");
+      const outcome = await checkService(describeConsulService(context), () => run(context));
       // By default an agent listens on loopback only.
       return outcome.verdict === "fail" && onNodes
         ? { ...outcome, mend: `Apply the settings of the nodes' Consul agents first. Otherwise: ${outcome.mend}` }
@@ -42,19 +42,19 @@ export function consulChecks(env: Environment): Check[] {
     },
   });
   return [
-    check("answers", "reachable, with a leader", false, answers),
-    check("datacenter", "datacenter", false, datacenter),
+    check("answers", "reachable, with a leader", false, checkLeader),
+    check("datacenter", "datacenter", false, checkDatacenter),
     check("clock", "clock", false, async (context) =>
       clockOutcome(
         (await context.consul.leader()).clock,
-        SERVER_CLOCK_SKEW,
+        MAX_SERVER_CLOCK_SKEW,
         "identities that Nomad signs would be refused",
         "On the Consul servers: timedatectl set-ntp true; on this machine too, if it is the one that is wrong",
       ),
     ),
-    check("acls", "ACLs are on", false, acls),
-    check("default-deny", "anonymous access denied", false, defaultDeny),
-    check("token", "deploy token", true, token),
+    check("acls", "ACLs are on", false, checkAclsEnabled),
+    check("default-deny", "anonymous access denied", false, checkDefaultDeny),
+    check("token", "deploy token", true, checkDeployToken),
     check("servers", "expected servers are healthy", true, async (context) =>
       withServers(context, (servers) => serversOutcome(env, servers)),
     ),
@@ -66,7 +66,10 @@ export function consulChecks(env: Environment): Check[] {
       ),
     ),
     ...(onNodes
-      ? [check("login", "auth method for Nomad", true, authMethod), check("autopilot", "autopilot", true, autopilot)]
+      ? [
+          check("login", "auth method for Nomad", true, checkAuthMethod),
+          check("autopilot", "autopilot", true, checkAutopilot),
+        ]
       : []),
   ];
 }
@@ -75,12 +78,12 @@ export function consulChecks(env: Environment): Check[] {
  * Checks that the auth method's name is free or belongs to the platform. `nomad setup consul` creates one of the same
  * name.
  */
-async function authMethod({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkAuthMethod({ consul, env }: DoctorContext): Promise<Outcome> {
   const name = consulAuthMethod(env.nomad.namespace);
   const methods = await consul.authMethods();
-  if (!methods) return inconclusive("the token may not list auth methods", GIVE_TOKEN);
+  if (!methods) return inconclusive("the token may not list auth methods", SET_TOKEN_FIX);
   if (!methods.has(name)) return pass(`${name} is free: foundation creates it`);
-  return methods.get(name) === OWN_AUTH_METHOD
+  return methods.get(name) === AUTH_METHOD_DESCRIPTION
     ? pass(name)
     : fail(
         `${name} exists, and foundation did not create it`,
@@ -92,10 +95,10 @@ async function authMethod({ consul, env }: DoctorContext): Promise<Outcome> {
  * Checks that autopilot keeps a stopped server. A removed server rejoins without a vote at first, so losing another
  * node then stops Consul, and with it the worker.
  */
-async function autopilot({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkAutopilot({ consul, env }: DoctorContext): Promise<Outcome> {
   const { length } = env.consul.servers;
   const removes = await consul.removesStoppedServers(length);
-  if (removes === undefined) return inconclusive("the token may not read it (operator:read)", GIVE_TOKEN);
+  if (removes === undefined) return inconclusive("the token may not read it (operator:read)", SET_TOKEN_FIX);
   if (!removes) return pass("keeps a stopped server");
   const command = `consul operator autopilot set-config -min-quorum=${length}`;
   return allNodes(env).some(({ tailnetAddress }) => env.consul.servers.some((server) => server === tailnetAddress))
@@ -110,11 +113,12 @@ const allNodes = ({ nodes, witness }: Environment): Pick<Environment["witness"],
   ...nodes,
   witness,
 ];
-const runsOnNodes = (env: Environment): boolean => allNodes(env).some(({ name }) => hasExistingConsul(env, name));
+const hasExistingConsulOnAnyNode = (env: Environment): boolean =>
+  allNodes(env).some(({ name }) => hasExistingConsul(env, name));
 const listVersions = (servers: readonly ConsulServer[]): string =>
   [...new Set(servers.map((server) => server.version))].join(", ");
 
-function service({ env, credentials }: DoctorContext): Service {
+function describeConsulService({ env, credentials }: DoctorContext): CheckedService {
   const { address } = env.consul;
   return {
     name: "Consul",
@@ -125,7 +129,7 @@ function service({ env, credentials }: DoctorContext): Service {
   };
 }
 
-async function answers({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkLeader({ consul, env }: DoctorContext): Promise<Outcome> {
   const { leader } = await consul.leader();
   return leader === ""
     ? fail(
@@ -135,7 +139,7 @@ async function answers({ consul, env }: DoctorContext): Promise<Outcome> {
     : pass(`${env.consul.address}, leader ${leader}`);
 }
 
-async function datacenter({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkDatacenter({ consul, env }: DoctorContext): Promise<Outcome> {
   const known = await consul.datacenters();
   const wanted = env.consul.datacenter;
   return known.includes(wanted)
@@ -146,20 +150,20 @@ async function datacenter({ consul, env }: DoctorContext): Promise<Outcome> {
       );
 }
 
-async function acls({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkAclsEnabled({ consul, env }: DoctorContext): Promise<Outcome> {
   return (await consul.aclsEnabled())
     ? pass("on")
     : fail(
         "off: anybody on the tailnet could start a second worker or end a trading halt",
         `${
-          runsOnNodes(env)
+          hasExistingConsulOnAnyNode(env)
             ? "Apply the settings above to each node, and the acl block to any other Consul server"
             : 'On each Consul server set acl { enabled = true, default_policy = "deny", enable_token_persistence = true }, restart them one by one'
-        }, then: consul acl bootstrap, and export its SecretID as ${TOKEN}`,
+        }, then: consul acl bootstrap, and export its SecretID as ${TOKEN_VARIABLE}`,
       );
 }
 
-async function defaultDeny({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkDefaultDeny({ consul, env }: DoctorContext): Promise<Outcome> {
   if (!(await consul.aclsEnabled())) return fail("ACLs are off, so everything is allowed", "Fix consul.acls first");
   const { workerLease } = kvPaths(env.nomad.namespace);
   return (await consul.anonymousMayRead(workerLease))
@@ -171,27 +175,27 @@ async function defaultDeny({ consul, env }: DoctorContext): Promise<Outcome> {
     : pass(`${workerLease} is refused without a token`);
 }
 
-async function token({ consul }: DoctorContext): Promise<Outcome> {
+async function checkDeployToken({ consul }: DoctorContext): Promise<Outcome> {
   if (!(await consul.aclsEnabled()))
     return inconclusive("not checked: without ACLs there are no tokens", "Fix consul.acls first");
   const own = await consul.ownToken();
-  if (!own) return fail("Consul does not know the token", GIVE_TOKEN);
+  if (!own) return fail("Consul does not know the token", SET_TOKEN_FIX);
   const left = own.expires ? own.expires.getTime() - Date.now() : undefined;
-  if (left !== undefined && left < MIN_TOKEN_LIFE.milliseconds)
+  if (left !== undefined && left < MIN_TOKEN_LIFETIME.milliseconds)
     return fail(
-      `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_TOKEN_LIFE})`,
-      GIVE_TOKEN,
+      `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_TOKEN_LIFETIME})`,
+      SET_TOKEN_FIX,
     );
   const mayWrite =
     (await consul.isAuthorized("acl", "write")) ?? (own.policies.includes("global-management") || undefined);
   if (mayWrite === undefined)
     return inconclusive(
       "accepted; whether it may write ACLs could not be determined",
-      `Check its permissions: consul acl token read -self; foundation needs ${NEEDED}`,
+      `Check its permissions: consul acl token read -self; foundation needs ${REQUIRED_TOKEN_DESCRIPTION}`,
     );
   return mayWrite
     ? pass("accepted, may write ACLs")
-    : fail("may not write ACLs, which foundation does (policies, roles, the workload auth method)", GIVE_TOKEN);
+    : fail("may not write ACLs, which foundation does (policies, roles, the workload auth method)", SET_TOKEN_FIX);
 }
 
 async function withServers(
@@ -199,7 +203,7 @@ async function withServers(
   judge: (servers: readonly ConsulServer[]) => Outcome,
 ): Promise<Outcome> {
   const servers = await consul.servers();
-  return servers ? judge(servers) : inconclusive("the token may not see the servers (operator:read)", GIVE_TOKEN);
+  return servers ? judge(servers) : inconclusive("the token may not see the servers (operator:read)", SET_TOKEN_FIX);
 }
 
 export function serversOutcome({ consul }: Pick<Environment, "consul">, servers: readonly ConsulServer[]): Outcome {
@@ -224,7 +228,7 @@ export function versionsOutcome(agents: string, servers: readonly ConsulServer[]
   if (servers.length === 0)
     return inconclusive("Consul lists no server", "On a Consul server: consul operator raft list-peers");
   const older = servers.filter(
-    ({ version }) => compareVersions(version, agents) < 0 && minorOf(version) !== minorOf(agents),
+    ({ version }) => compareVersions(version, agents) < 0 && majorMinorVersion(version) !== majorMinorVersion(agents),
   );
   if (older.length > 0)
     return fail(

@@ -3,7 +3,7 @@ import { deviceName, legacyHasOwnHost, type TailnetEnvironment } from "../../../
 import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
 import { fail, pass, type Outcome } from "../../../command/outcome";
-import { MIN_USER_KEY_LIFE } from "../thresholds";
+import { MIN_USER_KEY_LIFETIME } from "../thresholds";
 
 export interface ExpectedDevice {
   readonly id: string;
@@ -46,12 +46,12 @@ export function expectedDevices(env: TailnetEnvironment): ExpectedDevice[] {
   ].filter(({ addresses }) => addresses.length > 0);
 }
 
-interface Found {
+interface DeviceMatch {
   readonly address: string;
   readonly device: TailnetDevice | undefined;
 }
 
-function find({ addresses }: ExpectedDevice, devices: readonly TailnetDevice[]): Found[] {
+function matchDevicesByAddress({ addresses }: ExpectedDevice, devices: readonly TailnetDevice[]): DeviceMatch[] {
   return addresses.map((address) => ({
     address,
     device: devices.find((device) => device.addresses.includes(address)),
@@ -59,7 +59,7 @@ function find({ addresses }: ExpectedDevice, devices: readonly TailnetDevice[]):
 }
 
 export function deviceOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
-  const found = find(expected, devices);
+  const found = matchDevicesByAddress(expected, devices);
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   const named = expected.name === undefined ? undefined : devices.find((device) => device.name === expected.name);
   if (absent.length > 0) {
@@ -86,8 +86,8 @@ export function deviceOutcome(expected: ExpectedDevice, devices: readonly Tailne
 }
 
 /** Checks key expiry. A device whose key expires immediately drops out of the tailnet, and so out of the cluster. */
-export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
-  const found = find(expected, devices);
+export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
+  const found = matchDevicesByAddress(expected, devices);
   const ending = found.flatMap(({ device }) =>
     device && !device.keyExpiryDisabled ? [`${device.name} at ${device.expires ?? "an unknown time"}`] : [],
   );
@@ -96,7 +96,7 @@ export function keyOutcome(expected: ExpectedDevice, devices: readonly TailnetDe
     const left = Date.parse(device.expires ?? "") - Date.now();
     if (expected.managed && left > 0 && missingTags(expected, device).length > 0)
       return pass(`expires at ${device.expires}; foundation disables that`);
-    if (expected.personal && left >= MIN_USER_KEY_LIFE.milliseconds) return pass(`expires at ${device.expires}`);
+    if (expected.personal && left >= MIN_USER_KEY_LIFETIME.milliseconds) return pass(`expires at ${device.expires}`);
   }
   if (ending.length > 0)
     return fail(
@@ -118,7 +118,7 @@ export function tagOutcome(
   devices: readonly TailnetDevice[],
   defined: (tag: string) => boolean,
 ): Outcome {
-  const found = find(expected, devices);
+  const found = matchDevicesByAddress(expected, devices);
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   if (absent.length > 0)
     return fail(`no device of the tailnet has ${absent.join(", ")}`, `Fix tailnet.${expected.id}.device first`);

@@ -2,16 +2,16 @@
 import { imageRolesOf, nodePlatform, pinnedRepository, SILO, type ImageRole } from "../../../../contracts/images";
 import { imageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
-import { gvfxFor } from "../../../command/invocation";
+import { gvfxInvocation } from "../../../command/invocation";
 import { tagToPin } from "../../../deploy/first/pin-images";
-import { homeOf } from "../../../deploy/images/reference";
+import { parseImageLocation } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
 import { registryName } from "../../../systems/registry";
 import type { Check } from "../check";
 import { fail, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
-import { CREDENTIALS, noLogin } from "./registry";
+import { REGISTRY_CREDENTIALS_HINT, missingLoginOutcome } from "./registry";
 
 const BUILT_FROM_APP: readonly ImageRole[] = ["backend", "frontend", "rlService"];
 
@@ -19,13 +19,13 @@ export function imageChecks(env: Environment): Check[] {
   const lock = imageLock(env);
   return imageRolesOf(env).map((role) => {
     const image = pinnedRepository(env.images[role], lock[role]);
-    const { host } = homeOf(image);
+    const { host } = parseImageLocation(image);
     const service = { name: host, address: `https://${host}`, public: true, checkCommand: `docker pull ${image}` };
     return {
       id: `images.${role}`,
       target: "Images",
       title: `${role} can be pulled`,
-      needs: [host, ...(needsLogin(env, host) ? [CREDENTIALS] : [])],
+      needs: [host, ...(needsLogin(env, host) ? [REGISTRY_CREDENTIALS_HINT] : [])],
       run: (context) =>
         checkService(
           service,
@@ -42,10 +42,10 @@ export function imageChecks(env: Environment): Check[] {
  */
 async function checkImage(context: DoctorContext, role: ImageRole, image: string, reference: string): Promise<Outcome> {
   const { env } = context;
-  const { host, repository } = homeOf(image);
+  const { host, repository } = parseImageLocation(image);
   const registry = context.registryAt(host);
   const fix = suggestFix(env, role, image);
-  if (needsLogin(env, host) && !(await context.hasRegistryLogin())) return noLogin(host);
+  if (needsLogin(env, host) && !(await context.hasRegistryLogin())) return missingLoginOutcome(host);
   const pinned = reference.startsWith("sha256:");
   const name = `${image}${pinned ? "@" : ":"}${reference}`;
   const denied = fail(`${image} was removed, or needs other credentials`, fix);
@@ -68,7 +68,7 @@ function needsLogin({ images: { registry } }: Environment, host: string): boolea
 }
 
 function suggestFix({ name }: Environment, role: ImageRole, image: string): string {
-  const images = `${gvfxFor(name)} images`;
+  const images = `${gvfxInvocation(name)} images`;
   if (BUILT_FROM_APP.includes(role)) return `${images} build --source <checkout>; ${images} push --source <checkout>`;
   if (/^((docker|quay)\.io\/)?minio\//.test(image))
     return `MinIO withdrew its images. Set images.${role} to "${SILO.image}", then: ${images} resolve ${role}=${SILO.tag}`;

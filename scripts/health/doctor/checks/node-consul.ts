@@ -8,14 +8,14 @@ import type { ConsulAgent, ReadableAgent, TokenRole } from "../existing-consul/a
 import { missingUnitSettings, settingsCommands, tokenCommands } from "../existing-consul/fix";
 import { deniesByDefault, missingSettings } from "../existing-consul/settings";
 import type { ProbedNode } from "../probe/plan";
-import { MIN_EXISTING_CONSUL } from "../thresholds";
+import { MIN_EXISTING_CONSUL_VERSION } from "../thresholds";
 import { compareVersions } from "../versions";
 
 type Node = Pick<ProbedNode, "name" | "address" | "role">;
 
 export function consulSettingsOutcome(env: Environment, node: Node, agent: ConsulAgent): Outcome {
-  if (agent.state !== "readable") return unreadable(node, agent.state);
-  const unusable = unusableAgent(env, node, agent);
+  if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
+  const unusable = checkUnfixableProblems(env, node, agent);
   if (unusable) return unusable;
   const settings = missingSettings(env, node, agent);
   const missing = [...Object.keys(settings), ...missingUnitSettings(agent.process)];
@@ -28,13 +28,17 @@ export function consulSettingsOutcome(env: Environment, node: Node, agent: Consu
 }
 
 /** Returns a failure if the agent has a problem that no added setting can fix. */
-function unusableAgent({ consul }: Environment, { name }: Node, { config }: ReadableAgent): Outcome | undefined {
+function checkUnfixableProblems(
+  { consul }: Environment,
+  { name }: Node,
+  { config }: ReadableAgent,
+): Outcome | undefined {
   if (config.DevMode)
     return fail("runs with -dev, so a restart loses the lease and every token", `On ${name}: start it without -dev`);
-  if (compareVersions(config.Version, MIN_EXISTING_CONSUL) < 0)
+  if (compareVersions(config.Version, MIN_EXISTING_CONSUL_VERSION) < 0)
     return fail(
       `Consul ${config.Version} has no DNS token`,
-      `Upgrade Consul to ${MIN_EXISTING_CONSUL} or later, servers first`,
+      `Upgrade Consul to ${MIN_EXISTING_CONSUL_VERSION} or later, servers first`,
     );
   if (config.Datacenter !== consul.datacenter)
     return fail(
@@ -51,7 +55,7 @@ function unusableAgent({ consul }: Environment, { name }: Node, { config }: Read
 }
 
 export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
-  if (agent.state !== "readable") return unreadable(node, agent.state);
+  if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const enforced = deniesByDefault(agent.config);
   // Without default deny, every token appears to have every permission.
   const stored = enforced ? agent.storedTokens : [];
@@ -68,7 +72,7 @@ export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
 }
 
 export function consulDnsOutcome({ consul }: Pick<Environment, "consul">, node: Node, agent: ConsulAgent): Outcome {
-  if (agent.state !== "readable") return unreadable(node, agent.state);
+  if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const name = `consul.service.${consul.domain}`;
   const endpoints = ["127.0.0.1", node.address].map((host) => `${host}:${CLUSTER_PORTS.dns}`);
   const problems = endpoints.flatMap((endpoint) => {
@@ -81,7 +85,7 @@ export function consulDnsOutcome({ consul }: Pick<Environment, "consul">, node: 
     : fail(problems.join("; "), `Apply the agent's settings and tokens, then on ${node.name}: dig @127.0.0.1 ${name}`);
 }
 
-function unreadable({ name }: Node, state: Exclude<ConsulAgent["state"], "readable">): Outcome {
+function unreadableAgentOutcome({ name }: Node, state: Exclude<ConsulAgent["state"], "readable">): Outcome {
   switch (state) {
     case "absent":
       return fail(

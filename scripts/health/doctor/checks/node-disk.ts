@@ -5,20 +5,20 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { DiskFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
-  BACKUP_DISK,
-  CONSUL_DISK,
-  FREE_INODES,
-  IMAGE_DISK,
+  MIN_BACKUP_DISK_SPACE,
+  MIN_CONSUL_DISK_SPACE,
+  MIN_FREE_INODE_FRACTION,
+  MIN_IMAGE_DISK_SPACE,
   MIN_SYNC_SAMPLES,
-  NOMAD_DISK,
-  SYNC_P99,
-  VOLUME_DISK,
+  MIN_NOMAD_DISK_SPACE,
+  MAX_SYNC_LATENCY_P99,
+  MIN_VOLUME_DISK_SPACE,
 } from "../thresholds";
-import { GRANT_SUDO } from "../check";
+import { GRANT_SUDO_FIX } from "../check";
 import { percentile } from "../../../command/collections";
 
 /** Returns the free space required at each path on a node. */
-export function neededSpace(
+export function requiredFreeSpace(
   env: Environment,
   node: ProbedNode,
   dockerRoot: string | undefined,
@@ -26,18 +26,18 @@ export function neededSpace(
   const reserved = env.nodes.find(({ name }) => name === node.name)?.reserved.disk ?? Size.gibibytes(0);
   const volumes = volumesRoot(env, node);
   const { maxSlotWal } = env.dataPlane.backup;
-  const forVolumes = (node.holdsData ? VOLUME_DISK : BACKUP_DISK.plus(maxSlotWal)).plus(maxSlotWal);
+  const forVolumes = (node.holdsData ? MIN_VOLUME_DISK_SPACE : MIN_BACKUP_DISK_SPACE.plus(maxSlotWal)).plus(maxSlotWal);
   return new Map([
-    [env.nomad.dataDir, NOMAD_DISK.plus(reserved)],
-    ...(hasExistingConsul(env, node.name) ? [] : ([[env.consul.dataDir, CONSUL_DISK]] as const)),
-    ...(dockerRoot ? ([[dockerRoot, IMAGE_DISK]] as const) : []),
+    [env.nomad.dataDir, MIN_NOMAD_DISK_SPACE.plus(reserved)],
+    ...(hasExistingConsul(env, node.name) ? [] : ([[env.consul.dataDir, MIN_CONSUL_DISK_SPACE]] as const)),
+    ...(dockerRoot ? ([[dockerRoot, MIN_IMAGE_DISK_SPACE]] as const) : []),
     ...(volumes ? ([[volumes, forVolumes]] as const) : []),
   ]);
 }
 
 /** Checks free space and inodes. The requirements of paths on the same filesystem are added together. */
-export function spaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): Outcome {
-  const needed = neededSpace(env, node, facts.dockerRoot);
+export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): Outcome {
+  const needed = requiredFreeSpace(env, node, facts.dockerRoot);
   const filesystems = new Map<string, { readonly disk: DiskFacts; readonly paths: string[]; needed: Size }>();
   for (const disk of facts.disks) {
     const size = needed.get(disk.path);
@@ -48,13 +48,15 @@ export function spaceOutcome(env: Environment, node: ProbedNode, facts: NodeFact
   const measured = [...filesystems.values()];
   const unseen = [...needed.keys()].filter((path) => !facts.disks.some((disk) => disk.path === path));
   const short = measured.filter(({ disk, needed }) => disk.freeBytes < needed.bytes);
-  const fewInodes = measured.filter(({ disk }) => disk.freeInodes !== undefined && disk.freeInodes < FREE_INODES);
+  const fewInodes = measured.filter(
+    ({ disk }) => disk.freeInodes !== undefined && disk.freeInodes < MIN_FREE_INODE_FRACTION,
+  );
   if (short.length > 0) {
     return fail(
       short
         .map(
           ({ disk, paths, needed }) =>
-            `${gibibytes(disk.freeBytes)} free for ${paths.join(", ")}, which need ${gibibytes(needed.bytes)} (${disk.filesystem})`,
+            `${formatGibibytes(disk.freeBytes)} free for ${paths.join(", ")}, which need ${formatGibibytes(needed.bytes)} (${disk.filesystem})`,
         )
         .join("; "),
       `On ${node.name}: df -h; docker system df; free space, or mount a dedicated disk at the path`,
@@ -76,15 +78,19 @@ export function spaceOutcome(env: Environment, node: ProbedNode, facts: NodeFact
       `On ${node.name}: df -h ${unseen.join(" ")}`,
     );
   return pass(
-    measured.map(({ disk, paths }) => `${gibibytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),
+    measured.map(({ disk, paths }) => `${formatGibibytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),
   );
 }
 
-function gibibytes(bytes: number): string {
+function formatGibibytes(bytes: number): string {
   return `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 }
 
-export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts, limit: Duration = SYNC_P99): Outcome {
+export function syncLatencyOutcome(
+  node: ProbedNode,
+  { syncs }: NodeFacts,
+  limit: Duration = MAX_SYNC_LATENCY_P99,
+): Outcome {
   if (syncs.size === 0) return inconclusive("no disk was timed", "Run gvfx doctor again");
   const timed = [...syncs].map(([path, { folder, seconds }]) => ({
     path,
@@ -93,7 +99,7 @@ export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts, limit: Durat
     p99: seconds.length > 0 ? percentile(seconds, 99) * 1_000 : undefined,
   }));
   const unmeasured = timed.filter(({ samples }) => samples === 0).map(({ folder }) => folder);
-  if (unmeasured.length > 0) return inconclusive(`could not write to ${unmeasured.join(", ")}`, GRANT_SUDO);
+  if (unmeasured.length > 0) return inconclusive(`could not write to ${unmeasured.join(", ")}`, GRANT_SUDO_FIX);
   const words = timed
     .map(({ path, p99, samples }) => `${path}: 99 % of ${samples} writes within ${p99?.toFixed(1)} ms`)
     .join(", ");
@@ -107,7 +113,7 @@ export function syncOutcome(node: ProbedNode, { syncs }: NodeFacts, limit: Durat
 
 export function volumesOutcome(node: ProbedNode, root: string, { files }: NodeFacts): Outcome {
   const facts = files.get(root);
-  if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be inspected`, GRANT_SUDO);
+  if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent")
     return fail(
       `${root} does not exist: ${node.holdsData ? "Postgres and MinIO keep everything" : "backups are kept"} below it`,

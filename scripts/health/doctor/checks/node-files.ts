@@ -2,13 +2,13 @@
 import type { X509Certificate } from "node:crypto";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import type { Environment } from "../../../../environments/schema";
-import { gvfxFor } from "../../../command/invocation";
+import { gvfxInvocation } from "../../../command/invocation";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { FileFacts, NodeFacts } from "../probe/facts";
-import { MIN_AUTHORITY_LIFE } from "../thresholds";
-import { GRANT_SUDO } from "../check";
+import { MIN_CA_LIFETIME } from "../thresholds";
+import { GRANT_SUDO_FIX } from "../check";
 
-const OTHERS = 0o077;
+const GROUP_AND_OTHER_PERMISSIONS = 0o077;
 /** Key sizes that Consul's gossip encryption accepts: AES-128, AES-192 and AES-256. */
 const GOSSIP_KEY_BYTES = [16, 24, 32];
 
@@ -16,11 +16,15 @@ const GOSSIP_KEY_BYTES = [16, 24, 32];
  * Checks that a secret file exists and is accessible only to its owner. Returns undefined if so, and otherwise the
  * problem.
  */
-export function secretFile(path: string, facts: FileFacts | undefined, mendAbsent: string): Outcome | undefined {
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO);
+export function findSecretFileProblem(
+  path: string,
+  facts: FileFacts | undefined,
+  mendAbsent: string,
+): Outcome | undefined {
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent") return fail(`${path} does not exist`, mendAbsent);
   if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${mendAbsent}`);
-  if ((facts.mode & OTHERS) !== 0)
+  if ((facts.mode & GROUP_AND_OTHER_PERMISSIONS) !== 0)
     return fail(`${path} has mode 0${facts.mode.toString(8)}, and holds a secret`, `sudo chmod 0600 ${path}`);
   return undefined;
 }
@@ -34,9 +38,9 @@ export function gossipKeyOutcome(
     `Copy it from a Consul server or a node that has it: ` +
     `ssh OTHER sudo cat ${path} | ssh THIS 'sudo sh -c "umask 077; cat >${path}"' ` +
     `(one line, base64; the servers have it in their configuration as "encrypt")`;
-  const wrong = secretFile(path, files.get(path), mend);
+  const wrong = findSecretFileProblem(path, files.get(path), mend);
   if (wrong) return wrong;
-  if (gossipKeyBytes === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO);
+  if (gossipKeyBytes === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO_FIX);
   return GOSSIP_KEY_BYTES.includes(gossipKeyBytes)
     ? pass(`${path}, a key of ${gossipKeyBytes * 8} bits`)
     : fail(
@@ -49,10 +53,10 @@ export function gossipKeyOutcome(
  * Checks that a CA certificate file exists and does not expire soon.
  * @param whose names the servers whose certificates the CA signed, for messages
  */
-export function authorityOutcome(path: string, whose: string, { files, certificates }: NodeFacts): Outcome {
+export function caFileOutcome(path: string, whose: string, { files, certificates }: NodeFacts): Outcome {
   const mend = `Copy the CA certificate (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO);
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent") return fail(`${path} does not exist`, mend);
   return certificateOutcome(path, certificates.get(path) ?? [], mend);
 }
@@ -67,7 +71,7 @@ export function certificateOutcome(
   // The file may contain a previous CA as well as the current one, so the latest expiry counts.
   const lasts = Math.max(...certificates.map((certificate) => Date.parse(certificate.validTo)));
   const until = new Date(lasts).toISOString().slice(0, 10);
-  return lasts - now.getTime() < MIN_AUTHORITY_LIFE.milliseconds
+  return lasts - now.getTime() < MIN_CA_LIFETIME.milliseconds
     ? fail(`${path} expires on ${until}`, `Renew the CA, then: ${mend}`)
     : pass(`${path}, until ${until}`);
 }
@@ -83,10 +87,10 @@ export function agentCertificateOutcome(
 ): Outcome {
   const path = nomadPaths({ nomad }).certificate;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO);
+  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent") return pass("none yet: foundation creates it");
   const [certificate] = certificates.get(path) ?? [];
-  const mend = `Deploy foundation, which renews it, one node at a time: ${gvfxFor(name)} deploy foundation`;
+  const mend = `Deploy foundation, which renews it, one node at a time: ${gvfxInvocation(name)} deploy foundation`;
   if (!certificate) return fail(`${path} holds no certificate, so the agent would not start again`, mend);
   const ends = Date.parse(certificate.validTo);
   const until = new Date(ends).toISOString().slice(0, 10);

@@ -2,37 +2,40 @@
 import { CLUSTER_PORTS, NOMAD_DYNAMIC_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { GRANT_SUDO } from "../check";
-import { accepts, type BaseChain, type Packet } from "../firewall/rules";
+import { GRANT_SUDO_FIX } from "../check";
+import { chainAcceptsPacket, type BaseChain, type Packet } from "../firewall/rules";
 import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
-import { portUses } from "./node-ports";
+import { requiredPorts } from "./node-ports";
 
 /** Docker's default bridge interface. */
-const BRIDGE = "docker0";
+const DOCKER_BRIDGE = "docker0";
 /** A sample container address on the default bridge. */
-const CONTAINER = "172.17.0.2";
+const SAMPLE_CONTAINER_ADDRESS = "172.17.0.2";
 
 export function firewallOutcome(env: Environment, node: ProbedNode, { firewall, interfaces }: NodeFacts): Outcome {
-  if (!firewall) return inconclusive("the firewall rules could not be read", `${GRANT_SUDO}; sudo nft list ruleset`);
+  if (!firewall)
+    return inconclusive("the firewall rules could not be read", `${GRANT_SUDO_FIX}; sudo nft list ruleset`);
   const tailnet = interfaces.get(node.address) ?? "tailscale0";
   const packets = neededPackets(env, node, tailnet);
-  const withVerdict = (verdict: false | undefined): Finding[] =>
+  const withVerdict = (verdict: false | undefined): BlockedTraffic[] =>
     firewall.flatMap((chain) =>
-      [tailnet, BRIDGE].flatMap((from) => {
-        const found = packets.filter((packet) => packet.inInterface === from && accepts(chain, packet) === verdict);
+      [tailnet, DOCKER_BRIDGE].flatMap((from) => {
+        const found = packets.filter(
+          (packet) => packet.inInterface === from && chainAcceptsPacket(chain, packet) === verdict,
+        );
         return found.length > 0 ? [{ chain, from, packets: found }] : [];
       }),
     );
-  const fix = (findings: readonly Finding[]): string =>
+  const fix = (findings: readonly BlockedTraffic[]): string =>
     [`On ${node.name}:`, ...new Set(findings.flatMap((finding) => allowCommands(node, finding)))].join("\n");
   const [blocked, unknown] = [withVerdict(false), withVerdict(undefined)];
-  if (blocked.length > 0) return fail(describe(blocked, "blocks"), fix(blocked));
-  if (unknown.length > 0) return inconclusive(describe(unknown, "may block"), fix(unknown));
+  if (blocked.length > 0) return fail(describeBlockedTraffic(blocked, "blocks"), fix(blocked));
+  if (unknown.length > 0) return inconclusive(describeBlockedTraffic(unknown, "may block"), fix(unknown));
   return pass(`the platform's ports are open on ${tailnet}`);
 }
 
-interface Finding {
+interface BlockedTraffic {
   readonly chain: BaseChain;
   readonly from: string;
   readonly packets: readonly Packet[];
@@ -43,7 +46,7 @@ function neededPackets(env: Environment, node: ProbedNode, tailnet: string): Pac
   const peers = [...env.nodes, env.witness].flatMap(({ tailnetAddress }) =>
     tailnetAddress && tailnetAddress !== destination ? [tailnetAddress] : [],
   );
-  const uses = portUses(env, node);
+  const uses = requiredPorts(env, node);
   const tcp = (port: number) => ({ protocol: "tcp" as const, port });
   const agents = [
     ...uses.filter(({ published }) => !published),
@@ -63,16 +66,22 @@ function neededPackets(env: Environment, node: ProbedNode, tailnet: string): Pac
       ...published.map(({ port }) => ({
         ...tcp(port),
         source,
-        destination: CONTAINER,
+        destination: SAMPLE_CONTAINER_ADDRESS,
         inInterface: tailnet,
-        outInterface: BRIDGE,
+        outInterface: DOCKER_BRIDGE,
       })),
     ]),
-    ...local.map(({ protocol, port }) => ({ protocol, port, source: CONTAINER, destination, inInterface: BRIDGE })),
+    ...local.map(({ protocol, port }) => ({
+      protocol,
+      port,
+      source: SAMPLE_CONTAINER_ADDRESS,
+      destination,
+      inInterface: DOCKER_BRIDGE,
+    })),
   ];
 }
 
-function describe(findings: readonly Finding[], verb: string): string {
+function describeBlockedTraffic(findings: readonly BlockedTraffic[], verb: string): string {
   return findings
     .map(({ chain, from, packets }) => {
       const ports = [...new Set(packets.map(({ protocol, port }) => `${port}/${protocol}`))];
@@ -85,8 +94,8 @@ function describe(findings: readonly Finding[], verb: string): string {
  * Returns the commands that unblock the traffic. They open the whole tailnet interface, because the tailnet's policy
  * already filters by port.
  */
-function allowCommands({ address }: ProbedNode, { chain: { manager, hook, name }, from }: Finding): string[] {
-  const only = (clause: string): string => (from === BRIDGE ? ` ${clause} ${address}` : "");
+function allowCommands({ address }: ProbedNode, { chain: { manager, hook, name }, from }: BlockedTraffic): string[] {
+  const only = (clause: string): string => (from === DOCKER_BRIDGE ? ` ${clause} ${address}` : "");
   switch (manager) {
     case "ufw":
       return [`sudo ufw ${hook === "forward" ? "route " : ""}prepend allow in on ${from}${only("to")}`];

@@ -2,7 +2,7 @@
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
-import { requiredEndpoints, UNREAL_NAME, type ProbedNode } from "../probe/plan";
+import { requiredEndpoints, NONEXISTENT_DNS_NAME, type ProbedNode } from "../probe/plan";
 
 export function addressOutcome(node: ProbedNode, { addresses, tailscale }: NodeFacts): Outcome {
   if (!addresses.includes(node.address)) {
@@ -48,7 +48,7 @@ export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFa
  * Checks that a node reaches its required endpoints. Timeouts are only inconclusive on a tailnet, whose policy may
  * block them until foundation is deployed.
  */
-export function reachOutcome(env: Environment, node: ProbedNode, { reach }: NodeFacts): Outcome {
+export function connectivityOutcome(env: Environment, node: ProbedNode, { reach }: NodeFacts): Outcome {
   if (!reach)
     return inconclusive("connections could not be tried", `On ${node.name}: apt-get install -y bash coreutils`);
   const seen = requiredEndpoints(env, node).map(({ endpoint, purpose }) => ({
@@ -102,8 +102,8 @@ export function publicAddressOutcome(
       );
 }
 
-const NO_ERROR = 0;
-const NO_SUCH_NAME = 3;
+const DNS_NOERROR = 0;
+const DNS_NXDOMAIN = 3;
 
 /** Checks that Consul's recursors respond. Once Consul is the node's resolver, all other names go through them. */
 export function recursorsOutcome(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): Outcome {
@@ -115,7 +115,11 @@ export function recursorsOutcome(node: ProbedNode, { recursors }: NodeFacts, ask
       return [`${address} does not respond`];
     const code = bytes[3] & 0x0f;
     const answers = bytes[6] * 256 + bytes[7];
-    if (askedFor === UNREAL_NAME ? code === NO_ERROR || code === NO_SUCH_NAME : code === NO_ERROR && answers > 0)
+    if (
+      askedFor === NONEXISTENT_DNS_NAME
+        ? code === DNS_NOERROR || code === DNS_NXDOMAIN
+        : code === DNS_NOERROR && answers > 0
+    )
       return [];
     return [`${address} does not resolve ${askedFor} (code ${code}, ${answers} answers)`];
   });

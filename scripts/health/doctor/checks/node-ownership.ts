@@ -2,7 +2,7 @@
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
-import { GRANT_SUDO } from "../check";
+import { GRANT_SUDO_FIX } from "../check";
 
 /**
  * Fails if the node has a Nomad or Consul that the platform did not install.
@@ -12,7 +12,7 @@ export function ownershipOutcome({ marked, foreign }: NodeFacts, kept: readonly 
   if (!foreign)
     return inconclusive(
       "processes and data directories could not be listed",
-      `${GRANT_SUDO}; apt-get install -y procps`,
+      `${GRANT_SUDO_FIX}; apt-get install -y procps`,
     );
   if (foreign.length > 0)
     return fail(

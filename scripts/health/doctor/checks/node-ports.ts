@@ -4,10 +4,10 @@ import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { Listener, NodeFacts } from "../probe/facts";
-import { endpointOf, type ProbedNode } from "../probe/plan";
-import { GRANT_SUDO } from "../check";
+import { parseEndpoint, type ProbedNode } from "../probe/plan";
+import { GRANT_SUDO_FIX } from "../check";
 
-interface PortUse {
+interface RequiredPort {
   readonly protocol: "tcp" | "udp";
   readonly port: number;
   /** Addresses on which the platform will listen. */
@@ -19,36 +19,36 @@ interface PortUse {
   readonly published?: boolean;
 }
 
-const NOMAD = ["nomad"];
-const CONSUL = ["consul"];
+const NOMAD_PROGRAMS = ["nomad"];
+const CONSUL_PROGRAMS = ["consul"];
 /** The program that listens on published ports. Where Nomad runs, those ports are attributed to its jobs. */
-const CONTAINER = ["docker-proxy"];
+const DOCKER_PROXY_PROGRAMS = ["docker-proxy"];
 
-export function portUses(env: Environment, node: ProbedNode): PortUse[] {
+export function requiredPorts(env: Environment, node: ProbedNode): RequiredPort[] {
   const tailnet = [node.address];
   const both = ["127.0.0.1", node.address];
   const P = CLUSTER_PORTS;
-  const agents: PortUse[] = [
-    { protocol: "tcp", port: P.nomadHttp, addresses: both, by: "Nomad's API", programs: NOMAD },
-    { protocol: "tcp", port: P.nomadRpc, addresses: tailnet, by: "Nomad's RPC", programs: NOMAD },
-    ...tcpAndUdp({ port: P.nomadSerf, addresses: tailnet, by: "Nomad's gossip", programs: NOMAD }),
-    ...tcpAndUdp({ port: P.consulSerfLan, addresses: tailnet, by: "Consul's gossip", programs: CONSUL }),
-    { protocol: "tcp", port: P.consulHttp, addresses: both, by: "Consul's API", programs: CONSUL },
-    ...tcpAndUdp({ port: P.dns, addresses: both, by: "Consul's DNS", programs: CONSUL }),
+  const agents: RequiredPort[] = [
+    { protocol: "tcp", port: P.nomadHttp, addresses: both, by: "Nomad's API", programs: NOMAD_PROGRAMS },
+    { protocol: "tcp", port: P.nomadRpc, addresses: tailnet, by: "Nomad's RPC", programs: NOMAD_PROGRAMS },
+    ...tcpAndUdp({ port: P.nomadSerf, addresses: tailnet, by: "Nomad's gossip", programs: NOMAD_PROGRAMS }),
+    ...tcpAndUdp({ port: P.consulSerfLan, addresses: tailnet, by: "Consul's gossip", programs: CONSUL_PROGRAMS }),
+    { protocol: "tcp", port: P.consulHttp, addresses: both, by: "Consul's API", programs: CONSUL_PROGRAMS },
+    ...tcpAndUdp({ port: P.dns, addresses: both, by: "Consul's DNS", programs: CONSUL_PROGRAMS }),
   ];
   if (node.role === "witness") return agents;
-  const toUse = ([by, port]: [string, number]): PortUse => ({
+  const toUse = ([by, port]: [string, number]): RequiredPort => ({
     protocol: "tcp",
     port,
     addresses: tailnet,
     by,
-    programs: CONTAINER,
+    programs: DOCKER_PROXY_PROGRAMS,
     published: true,
   });
   return [...agents, ...publishedPorts(env, node).map(toUse)];
 }
 
-function tcpAndUdp(use: Omit<PortUse, "protocol">): PortUse[] {
+function tcpAndUdp(use: Omit<RequiredPort, "protocol">): RequiredPort[] {
   return (["tcp", "udp"] as const).map((protocol) => ({ protocol, ...use }));
 }
 
@@ -66,7 +66,7 @@ function publishedPorts({ ports }: Environment, node: ProbedNode): [service: str
  * Returns whether a listener conflicts with a required port. A stub resolver on 127.0.0.53 does not; a wildcard
  * listener does.
  */
-function collides(use: PortUse, listener: Listener): boolean {
+function conflictsWithListener(use: RequiredPort, listener: Listener): boolean {
   return (
     listener.protocol === use.protocol &&
     listener.port === use.port &&
@@ -83,12 +83,15 @@ export function portsOutcome(
     return inconclusive("listening ports could not be listed", `On ${node.name}: apt-get install -y iproute2`);
   const nomadRuns = listeners.some((l) => l.program === "nomad" && l.port === CLUSTER_PORTS.nomadHttp);
   const ours = marked && foreign?.length === 0;
-  const uses = portUses(env, node);
-  const kept = [...(hasExistingConsul(env, node.name) ? CONSUL : []), ...(env.nomad.adopt ? NOMAD : [])];
+  const uses = requiredPorts(env, node);
+  const kept = [
+    ...(hasExistingConsul(env, node.name) ? CONSUL_PROGRAMS : []),
+    ...(env.nomad.adopt ? NOMAD_PROGRAMS : []),
+  ];
   const own: string[] = [];
-  const taken: { readonly use: PortUse; readonly listener: Listener }[] = [];
+  const taken: { readonly use: RequiredPort; readonly listener: Listener }[] = [];
   for (const use of uses) {
-    for (const listener of listeners.filter((l) => collides(use, l))) {
+    for (const listener of listeners.filter((l) => conflictsWithListener(use, l))) {
       const program = listener.program ?? "";
       const expected =
         use.programs.includes(program) && (kept.includes(program) || (ours && (!use.published || nomadRuns)));
@@ -105,7 +108,7 @@ export function portsOutcome(
     const programs = `On ${node.name}: ss -lntup 'sport = :${taken[0].use.port}', then stop and disable what listens`;
     const detail = [...new Set(seen)].join("; ");
     if (!root && taken.every(({ listener }) => listener.program === undefined))
-      return inconclusive(`${detail}: perhaps the platform's own`, `${GRANT_SUDO}, then run gvfx doctor again`);
+      return inconclusive(`${detail}: perhaps the platform's own`, `${GRANT_SUDO_FIX}, then run gvfx doctor again`);
     if (foreign?.length) return fail(detail, FOREIGN_AGENT_FIX);
     return fail(
       detail,
@@ -127,10 +130,10 @@ export function portsOutcome(
  * for a while, because the gateway first forwards traffic to legacy.
  * @returns undefined when legacy is not on this node
  */
-export function legacyOutcome(env: Environment, node: ProbedNode): Outcome | undefined {
+export function legacyPortConflictOutcome(env: Environment, node: ProbedNode): Outcome | undefined {
   const { legacy } = env;
   if (legacy.host.node !== node.name || legacy.retired) return undefined;
-  const convex = endpointOf(legacy.convexUrl);
+  const convex = parseEndpoint(legacy.convexUrl);
   const held: Readonly<Record<string, number>> = {
     ...legacy.ports,
     ...(convex.host === node.address ? { convex: convex.port } : {}),

@@ -4,12 +4,12 @@
  */
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { HUB_KEY, registryOfKey } from "../../../systems/docker-config";
+import { DOCKER_HUB_AUTH_KEY, registryFromAuthKey } from "../../../systems/docker-config";
 import { DOCKER_HUB, registryName } from "../../../systems/registry";
-import { GRANT_SUDO } from "../check";
+import { GRANT_SUDO_FIX } from "../check";
 import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
-import { secretFile } from "./node-files";
+import { findSecretFileProblem } from "./node-files";
 
 export function registryCredentialsOutcome(
   { images }: Pick<Environment, "images">,
@@ -31,17 +31,18 @@ export function registryCredentialsOutcome(
 
   const { path } = credentials;
   const isHub = registryName(host) === DOCKER_HUB;
-  const key = isHub ? HUB_KEY : host;
+  const key = isHub ? DOCKER_HUB_AUTH_KEY : host;
   const content = `{"auths":{"${key}":{"auth":"<base64 of user:password>"}}}`;
   const fix = `On ${node.name}, write ${path} with mode 0600: ${content}`;
-  const wrong = secretFile(path, files.get(path), fix);
+  const wrong = findSecretFileProblem(path, files.get(path), fix);
   if (wrong) return wrong;
-  if (dockerConfig === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO);
+  if (dockerConfig === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO_FIX);
   if (dockerConfig === "invalid")
     return fail(`cannot pull: ${path} is not a Docker config file (JSON in UTF-8, without a byte order mark)`, fix);
 
   const { auths, credHelpers, credsStore } = dockerConfig;
-  const entry = auths?.[key] ?? Object.entries(auths ?? {}).find(([k]) => !isHub && registryOfKey(k) === host)?.[1];
+  const entry =
+    auths?.[key] ?? Object.entries(auths ?? {}).find(([k]) => !isHub && registryFromAuthKey(k) === host)?.[1];
   if (entry?.identitytoken)
     return fail(`cannot pull: ${path} has an identity token for ${host}, and Nomad sends only a password`, fix);
   if (entry?.auth || entry?.password) return pass(`${path}, for ${host}`);

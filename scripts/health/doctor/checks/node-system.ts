@@ -5,9 +5,9 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import { clockOutcome } from "../clock";
 import type { NodeFacts } from "../probe/facts";
 import { HOST_KEY_FILES, type ProbedNode } from "../probe/plan";
-import { MIN_DOCKER, NODE_CLOCK_SKEW } from "../thresholds";
+import { MIN_DOCKER_VERSION, MAX_NODE_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
-import { GRANT_SUDO } from "../check";
+import { GRANT_SUDO_FIX } from "../check";
 
 export function loginOutcome(node: ProbedNode, { login, root }: NodeFacts): Outcome {
   return root
@@ -19,7 +19,7 @@ export function loginOutcome(node: ProbedNode, { login, root }: NodeFacts): Outc
 }
 
 /** Returns a host key's type as it appears in the file name `ssh_host_<type>_key`. */
-export function keyFile(hostKey: string): string {
+export function hostKeyType(hostKey: string): string {
   return hostKey.startsWith("ecdsa") ? "ecdsa" : hostKey.startsWith("ssh-rsa") ? "rsa" : "ed25519";
 }
 
@@ -31,7 +31,7 @@ export function hostKeyOutcome(
   { name, hostKey, host }: Pick<ProbedNode, "name" | "hostKey" | "host">,
   { files }: NodeFacts,
 ): Outcome {
-  const pinned = keyFile(hostKey);
+  const pinned = hostKeyType(hostKey);
   const there = HOST_KEY_FILES.filter((path) => files.get(path)?.state === "present");
   const [first] = there;
   if (first === undefined || first.includes(`_${pinned}_`))
@@ -80,7 +80,7 @@ export function platformOutcome(
  * Checks that no installed agent is newer than the pinned version. Foundation installs and upgrades, but never
  * downgrades.
  */
-export function programsOutcome(
+export function agentVersionsOutcome(
   { versions }: Pick<Environment, "versions">,
   { programs }: NodeFacts,
   names: readonly ("nomad" | "consul")[] = ["nomad", "consul"],
@@ -123,16 +123,16 @@ export function dockerOutcome(
           `the Docker daemon does not respond: ${docker.complaint}`,
           "systemctl enable --now docker; journalctl -u docker -n 50",
         )
-      : inconclusive("only root can access the Docker daemon", GRANT_SUDO);
+      : inconclusive("only root can access the Docker daemon", GRANT_SUDO_FIX);
   }
-  if (compareVersions(docker.version, MIN_DOCKER) < 0)
-    return fail(`Docker ${docker.version} is older than ${MIN_DOCKER}`, INSTALL_DOCKER);
+  if (compareVersions(docker.version, MIN_DOCKER_VERSION) < 0)
+    return fail(`Docker ${docker.version} is older than ${MIN_DOCKER_VERSION}`, INSTALL_DOCKER);
   const { host } = images.registry;
   // Docker allows plain HTTP to a loopback registry by default.
   if (
     plainHttp &&
     !/^(127\.|localhost)/.test(host) &&
-    !docker.insecureRegistries.some((known) => known === host || holds(known, host))
+    !docker.insecureRegistries.some((known) => known === host || cidrContainsRegistry(known, host))
   ) {
     return fail(
       `Docker ${docker.version} would not pull from ${host}, which speaks plain HTTP`,
@@ -143,7 +143,7 @@ export function dockerOutcome(
 }
 
 /** Returns whether a CIDR range contains the registry's address. */
-function holds(range: string, registry: string): boolean {
+function cidrContainsRegistry(range: string, registry: string): boolean {
   const [network, prefix] = range.split("/");
   const address = registry.replace(/:\d+$/, "");
   if (prefix === undefined || isIP(network) === 0 || isIP(address) !== isIP(network)) return false;
@@ -153,9 +153,9 @@ function holds(range: string, registry: string): boolean {
   return list.check(address, family);
 }
 
-export function clockCheck(node: ProbedNode, { clock, synchronized }: NodeFacts): Outcome {
+export function nodeClockOutcome(node: ProbedNode, { clock, synchronized }: NodeFacts): Outcome {
   const mend = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); first check that this machine's clock is right`;
-  const outcome = clockOutcome(clock, NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", mend);
+  const outcome = clockOutcome(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", mend);
   if (outcome.verdict !== "pass" || synchronized !== false) return outcome;
   return fail(
     `${outcome.detail}, but no time service synchronizes it: it will drift`,

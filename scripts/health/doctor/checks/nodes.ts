@@ -1,45 +1,51 @@
 /** Assembles the node checks. Each node is probed once over SSH, and the node-*.ts modules evaluate the facts. */
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { SshFailure } from "../../../systems/ssh";
-import { GRANT_SUDO, type Check } from "../check";
+import { GRANT_SUDO_FIX, type Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import type { ConsulAgent } from "../existing-consul/agent";
 import type { NodeFacts } from "../probe/facts";
 import { UnreadableFacts } from "../probe/lines";
-import { consulSpeaksTls, needsConsulFiles, probedNodes, probePlan, volumesRoot, type ProbedNode } from "../probe/plan";
+import { consulUsesTls, needsConsulFiles, probedNodes, probePlan, volumesRoot, type ProbedNode } from "../probe/plan";
 import { consulDnsOutcome, consulSettingsOutcome, consulTokensOutcome } from "./node-consul";
-import { spaceOutcome, syncOutcome, volumesOutcome } from "./node-disk";
-import { agentCertificateOutcome, authorityOutcome, gossipKeyOutcome } from "./node-files";
+import { diskSpaceOutcome, syncLatencyOutcome, volumesOutcome } from "./node-disk";
+import { agentCertificateOutcome, caFileOutcome, gossipKeyOutcome } from "./node-files";
 import { firewallOutcome } from "./node-firewall";
-import { addressOutcome, keyExpiryOutcome, publicAddressOutcome, reachOutcome, recursorsOutcome } from "./node-network";
+import {
+  addressOutcome,
+  keyExpiryOutcome,
+  publicAddressOutcome,
+  connectivityOutcome,
+  recursorsOutcome,
+} from "./node-network";
 import { ownershipOutcome } from "./node-ownership";
-import { legacyOutcome, portsOutcome } from "./node-ports";
+import { legacyPortConflictOutcome, portsOutcome } from "./node-ports";
 import { registryCredentialsOutcome } from "./node-registry";
 import {
-  clockCheck,
+  nodeClockOutcome,
   dockerOutcome,
   hostKeyOutcome,
-  keyFile,
+  hostKeyType,
   loginOutcome,
   platformOutcome,
-  programsOutcome,
+  agentVersionsOutcome,
 } from "./node-system";
 
 export function nodeChecks(env: Environment): Check[] {
-  return probedNodes(env).flatMap((node) => checksOf(env, node));
+  return probedNodes(env).flatMap((node) => checksForNode(env, node));
 }
 
-type Judge = (facts: NodeFacts, context: DoctorContext) => Outcome | Promise<Outcome>;
+type FactsEvaluator = (facts: NodeFacts, context: DoctorContext) => Outcome | Promise<Outcome>;
 
-function checksOf(env: Environment, node: ProbedNode): Check[] {
+function checksForNode(env: Environment, node: ProbedNode): Check[] {
   const ssh = `ssh ${node.user}@${node.host}:${node.port}`;
   const base = { target: node.name, needs: [ssh] };
-  const check = (id: string, title: string, judge: Judge): Check => ({
+  const check = (id: string, title: string, judge: FactsEvaluator): Check => ({
     ...base,
     id: `${node.name}.${id}`,
     title,
-    run: (context) => judged(node, context, judge),
+    run: (context) => evaluateNodeFacts(node, context, judge),
   });
   const agentCheck = (id: string, title: string, judge: (agent: ConsulAgent) => Outcome): Check =>
     check(id, title, async ({ root, listeners }, context) =>
@@ -47,14 +53,14 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
         ? judge(await context.consulAgent(node))
         : inconclusive(
             "not checked: the agent's sockets could not be listed",
-            `${GRANT_SUDO}; apt-get install -y iproute2`,
+            `${GRANT_SUDO_FIX}; apt-get install -y iproute2`,
           ),
     );
   const existingConsul = hasExistingConsul(env, node.name);
   const consulFiles = needsConsulFiles(env, node);
   const app = node.role === "app";
   const { resolvedName } = probePlan(env, node);
-  const legacy = legacyOutcome(env, node);
+  const legacy = legacyPortConflictOutcome(env, node);
   const vaultCaFile = env.vault?.caFile;
   const volumes = volumesRoot(env, node);
   const { egress } = env;
@@ -69,12 +75,12 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
     check("host-key", "the host key that Terraform compares", (facts) => hostKeyOutcome(node, facts)),
     check("platform", "platform and tools", (facts) => platformOutcome(env, facts)),
     check("programs", "versions of Nomad and Consul", (facts) =>
-      programsOutcome(env, facts, existingConsul ? ["nomad"] : ["nomad", "consul"]),
+      agentVersionsOutcome(env, facts, existingConsul ? ["nomad"] : ["nomad", "consul"]),
     ),
     ...(app
       ? [
           check("docker", "Docker daemon", async (facts, context) =>
-            dockerOutcome(env, facts, await speaksPlainHttp(context)),
+            dockerOutcome(env, facts, await isPlainHttpRegistry(context)),
           ),
         ]
       : []),
@@ -96,9 +102,9 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
           },
         ]
       : []),
-    check("clock", "clock", (facts) => clockCheck(node, facts)),
-    check("disk", "disk space", (facts) => spaceOutcome(env, node, facts)),
-    check("fsync", "synchronous writes", (facts) => syncOutcome(node, facts, env.nomad.maxSyncLatency)),
+    check("clock", "clock", (facts) => nodeClockOutcome(node, facts)),
+    check("disk", "disk space", (facts) => diskSpaceOutcome(env, node, facts)),
+    check("fsync", "synchronous writes", (facts) => syncLatencyOutcome(node, facts, env.nomad.maxSyncLatency)),
     check("address", "tailnet address", (facts) => addressOutcome(node, facts)),
     ...(env.tailnet.enabled
       ? [
@@ -106,7 +112,7 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
           check("firewall", "host firewall", (facts) => firewallOutcome(env, node, facts)),
         ]
       : []),
-    check("reach", "outbound connections", (facts) => reachOutcome(env, node, facts)),
+    check("reach", "outbound connections", (facts) => connectivityOutcome(env, node, facts)),
     check("recursors", "resolvers", (facts) => recursorsOutcome(node, facts, resolvedName)),
     ...(app && egress
       ? [check("public-address", "public address", (facts) => publicAddressOutcome(egress, node, facts))]
@@ -120,15 +126,11 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
       : []),
     ...(consulFiles ? [check("gossip-key", "Consul's gossip key", (facts) => gossipKeyOutcome(env, facts))] : []),
     check("agent-certificate", "Nomad agent certificate", (facts) => agentCertificateOutcome(env, facts)),
-    ...(consulSpeaksTls(env) && consulFiles
-      ? [
-          check("consul-authority", "Consul CA", (facts) =>
-            authorityOutcome(env.consul.caFile, "Consul servers'", facts),
-          ),
-        ]
+    ...(consulUsesTls(env) && consulFiles
+      ? [check("consul-authority", "Consul CA", (facts) => caFileOutcome(env.consul.caFile, "Consul servers'", facts))]
       : []),
     ...(app && vaultCaFile !== undefined
-      ? [check("vault-authority", "Vault CA", (facts) => authorityOutcome(vaultCaFile, "Vault servers'", facts))]
+      ? [check("vault-authority", "Vault CA", (facts) => caFileOutcome(vaultCaFile, "Vault servers'", facts))]
       : []),
     ...(app
       ? [check("registry-credentials", "registry credentials", (facts) => registryCredentialsOutcome(env, node, facts))]
@@ -140,14 +142,14 @@ function checksOf(env: Environment, node: ProbedNode): Check[] {
 }
 
 /** Returns whether the registry uses plain HTTP. Returns false on an error, which the registry's own check reports. */
-async function speaksPlainHttp({ registry }: DoctorContext): Promise<boolean> {
+async function isPlainHttpRegistry({ registry }: DoctorContext): Promise<boolean> {
   return registry.state().then(
     ({ scheme }) => scheme === "http",
     () => false,
   );
 }
 
-async function judged(node: ProbedNode, context: DoctorContext, judge: Judge): Promise<Outcome> {
+async function evaluateNodeFacts(node: ProbedNode, context: DoctorContext, judge: FactsEvaluator): Promise<Outcome> {
   try {
     return await judge(await context.facts(node), context);
   } catch (error) {
@@ -173,17 +175,17 @@ export async function sshOutcome(node: ProbedNode, context: Pick<DoctorContext, 
         `ssh ${node.user}@${node.host} -p ${node.port} sh -c true, and check that it prints nothing and exits immediately`,
       );
     if (!(error instanceof SshFailure)) throw error;
-    return sshTrouble(node, error);
+    return sshFailureOutcome(node, error);
   }
 }
 
-export function sshTrouble(node: ProbedNode, { reason, message }: SshFailure): Outcome {
+export function sshFailureOutcome(node: ProbedNode, { reason, message }: SshFailure): Outcome {
   const login = `ssh -p ${node.port} ${node.user}@${node.host}`;
   switch (reason) {
     case "host-key":
       return fail(
         `${message}: it is another machine, or was reinstalled`,
-        `On ${node.name}'s own console: cat /etc/ssh/ssh_host_${keyFile(node.hostKey)}_key.pub. ` +
+        `On ${node.name}'s own console: cat /etc/ssh/ssh_host_${hostKeyType(node.hostKey)}_key.pub. ` +
           `If you trust what you see there, set ssh.hostKey of ${node.name} in the environment file to it`,
       );
     case "denied":

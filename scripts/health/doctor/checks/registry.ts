@@ -1,14 +1,14 @@
 /** Checks the image registry from this machine. node-registry.ts checks the nodes' credentials. */
 import type { Environment } from "../../../../environments/schema";
-import { registryCurlHint, type PullVerdict } from "../../../systems/registry";
+import { registryCurlHint, type PullAccess } from "../../../systems/registry";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
-import { checkService, type Service } from "../../../systems/service-check";
+import { checkService, type CheckedService } from "../../../systems/service-check";
 
-export const CREDENTIALS = "docker login, or REGISTRY_USERNAME and REGISTRY_PASSWORD";
+export const REGISTRY_CREDENTIALS_HINT = "docker login, or REGISTRY_USERNAME and REGISTRY_PASSWORD";
 
-export function noLogin(host: string): Outcome {
+export function missingLoginOutcome(host: string): Outcome {
   return inconclusive(
     `not checked: this machine has no login for ${host}`,
     `docker login ${host}, or export REGISTRY_USERNAME=<name> REGISTRY_PASSWORD=<password>`,
@@ -17,7 +17,7 @@ export function noLogin(host: string): Outcome {
 
 export function registryChecks(env: Environment): Check[] {
   const { host, credentials } = env.images.registry;
-  const service = ({ credentials: { registryCa } }: DoctorContext): Service => ({
+  const service = ({ credentials: { registryCa } }: DoctorContext): CheckedService => ({
     name: "the registry",
     address: `https://${host}`,
     caVariable: "REGISTRY_CACERT",
@@ -38,20 +38,23 @@ export function registryChecks(env: Environment): Check[] {
       checkService(service(context), () => run(context), id === "answers" ? undefined : "registry.answers"),
   });
   return [
-    check("answers", "answers", answers, [host]),
-    check("pull", "images may be pulled", pull, [host, ...(credentials.delivery === "none" ? [] : [CREDENTIALS])]),
+    check("answers", "answers", checkRegistryReachable, [host]),
+    check("pull", "images may be pulled", checkPullAccess, [
+      host,
+      ...(credentials.delivery === "none" ? [] : [REGISTRY_CREDENTIALS_HINT]),
+    ]),
   ];
 }
 
 /** Returns the app's repositories on the environment's registry, without the host prefix. */
-export function ownRepositories({ images }: Pick<Environment, "images">): string[] {
+export function appRepositories({ images }: Pick<Environment, "images">): string[] {
   const prefix = `${images.registry.host}/`;
   return [images.backend, images.frontend, images.rlService]
     .filter((repository) => repository.startsWith(prefix))
     .map((repository) => repository.slice(prefix.length));
 }
 
-async function answers({ env, registry, credentials: { registryCa } }: DoctorContext): Promise<Outcome> {
+async function checkRegistryReachable({ env, registry, credentials: { registryCa } }: DoctorContext): Promise<Outcome> {
   const { host, credentials } = env.images.registry;
   const { scheme, open } = await registry.state();
   if (scheme === "http" && credentials.delivery !== "none")
@@ -67,13 +70,13 @@ async function answers({ env, registry, credentials: { registryCa } }: DoctorCon
   return pass(`${host}, ${way}, ${open ? "open" : "requires credentials"}`);
 }
 
-async function pull({ env, registry, hasRegistryLogin }: DoctorContext): Promise<Outcome> {
+async function checkPullAccess({ env, registry, hasRegistryLogin }: DoctorContext): Promise<Outcome> {
   const { host, credentials: delivery } = env.images.registry;
-  const repositories = ownRepositories(env);
+  const repositories = appRepositories(env);
   if (repositories.length === 0) return pass(`none of the app's images is on ${host}`);
-  if (delivery.delivery !== "none" && !(await hasRegistryLogin())) return noLogin(host);
+  if (delivery.delivery !== "none" && !(await hasRegistryLogin())) return missingLoginOutcome(host);
   const verdicts = await Promise.all(
-    repositories.map(async (repository) => ({ repository, verdict: await registry.pull(repository) })),
+    repositories.map(async (repository) => ({ repository, verdict: await registry.checkPullAccess(repository) })),
   );
   return pullOutcome(host, delivery.delivery === "none", verdicts);
 }
@@ -81,9 +84,9 @@ async function pull({ env, registry, hasRegistryLogin }: DoctorContext): Promise
 export function pullOutcome(
   host: string,
   open: boolean,
-  verdicts: readonly { readonly repository: string; readonly verdict: PullVerdict }[],
+  verdicts: readonly { readonly repository: string; readonly verdict: PullAccess }[],
 ): Outcome {
-  const of = (verdict: PullVerdict): string =>
+  const of = (verdict: PullAccess): string =>
     verdicts
       .filter((v) => v.verdict === verdict)
       .map((v) => v.repository)

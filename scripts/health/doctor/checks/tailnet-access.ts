@@ -9,15 +9,15 @@ import { requiredScopes, requiredTags, type DeviceTagging } from "../../../../co
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { TailnetDevice, TailscaleClient } from "../../../systems/tailscale";
 
-const OAUTH_CLIENTS = "In the admin console (Settings, Trust credentials), create an OAuth client";
-const ADMINISTRATOR = "an API key needs no scopes or tags";
+const CREATE_OAUTH_CLIENT_FIX = "In the admin console (Settings, Trust credentials), create an OAuth client";
+const API_KEY_PASS_DETAIL = "an API key needs no scopes or tags";
 
 export async function scopesOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
   const granted = await tailscale.scopes();
-  if (!granted) return acceptedKey(tailscale);
+  if (!granted) return checkApiKey(tailscale);
   const needed = requiredScopes(env);
   const missing = granted.includes("all") ? [] : needed.filter((scope) => !granted.includes(scope));
-  const fix = `${OAUTH_CLIENTS} with write access to ${needed.join(", ")}`;
+  const fix = `${CREATE_OAUTH_CLIENT_FIX} with write access to ${needed.join(", ")}`;
   if (granted.length === 0) return inconclusive("the OAuth service did not list the client's scopes", fix);
   return missing.length === 0 ? pass(needed.join(", ")) : fail(`the OAuth client lacks ${missing.join(", ")}`, fix);
 }
@@ -27,7 +27,7 @@ export async function scopesOutcome(env: TailnetEnvironment, tailscale: Tailscal
  */
 export async function clientTagOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
   const granted = await tailscale.scopes();
-  if (!granted) return acceptedKey(tailscale);
+  if (!granted) return checkApiKey(tailscale);
   const { oauthClientTag: tag } = env.tailnet;
   if (tag === undefined)
     return fail(
@@ -37,12 +37,12 @@ export async function clientTagOutcome(env: TailnetEnvironment, tailscale: Tails
   if (!(await tailscale.hasTag(tag)))
     return fail(
       `the OAuth client does not have ${tag}`,
-      `${OAUTH_CLIENTS} with that tag, or correct tailnet.oauthClientTag in the environment file`,
+      `${CREATE_OAUTH_CLIENT_FIX} with that tag, or correct tailnet.oauthClientTag in the environment file`,
     );
   // The API replaces all of a device's tags at once, so the client must also be able to assign the existing ones.
   const [devices, live] = await Promise.all([tailscale.devices(), tailscale.policy()]);
   const owners = z.record(z.string(), z.array(z.string()).nullable()).parse(candidatePolicy(env, live).tagOwners);
-  const present = taggedByFoundation(env).flatMap((tagging) => tagsOf(tagging, devices));
+  const present = taggedByFoundation(env).flatMap((tagging) => currentDeviceTags(tagging, devices));
   const unowned = [...new Set(present)].filter((other) => other !== tag && !owners[other]?.includes(tag));
   return unowned.length === 0
     ? pass(tag)
@@ -52,9 +52,9 @@ export async function clientTagOutcome(env: TailnetEnvironment, tailscale: Tails
       );
 }
 
-async function acceptedKey(tailscale: TailscaleClient): Promise<Outcome> {
+async function checkApiKey(tailscale: TailscaleClient): Promise<Outcome> {
   await tailscale.policy();
-  return pass(ADMINISTRATOR);
+  return pass(API_KEY_PASS_DETAIL);
 }
 
 /**
@@ -62,17 +62,17 @@ async function acceptedKey(tailscale: TailscaleClient): Promise<Outcome> {
  * a tag.
  * @param servingSsh names of the nodes that the operator reaches through Tailscale SSH
  */
-export function lockoutOutcome(
+export function sshLockoutOutcome(
   env: TailnetEnvironment,
   servingSsh: readonly string[],
   devices: readonly TailnetDevice[],
   live: LivePolicy,
 ): Outcome {
-  const targets = rulesOf(live).ssh.flatMap(({ dst }) => dst);
+  const targets = parsePolicyRules(live).ssh.flatMap(({ dst }) => dst);
   const locked = taggedByFoundation(env).filter(
     (tagging) =>
       servingSsh.includes(tagging.name) &&
-      tagsOf(tagging, devices).length === 0 &&
+      currentDeviceTags(tagging, devices).length === 0 &&
       ![...tagging.tags, "autogroup:tagged"].some((tag) => targets.includes(tag)),
   );
   if (locked.length === 0)
@@ -85,21 +85,21 @@ export function lockoutOutcome(
 
 /** Returns whether the policy has the allow-all rule that a new tailnet starts with. */
 export function hasAllowAllRule(live: LivePolicy): boolean {
-  const { acls, grants } = rulesOf(live);
+  const { acls, grants } = parsePolicyRules(live);
   return [...acls, ...grants].some(
     ({ src, dst, ip, proto }) =>
       src.includes("*") && !proto && (dst.includes("*:*") || (dst.includes("*") && ip.includes("*"))),
   );
 }
 
-const selectors = z.array(z.string()).catch([]);
-const section = z
-  .array(z.object({ src: selectors, dst: selectors, ip: selectors, proto: z.string().optional() }))
+const selectorsSchema = z.array(z.string()).catch([]);
+const ruleListSchema = z
+  .array(z.object({ src: selectorsSchema, dst: selectorsSchema, ip: selectorsSchema, proto: z.string().optional() }))
   .catch([]);
-const rulesSchema = z.object({ acls: section, grants: section, ssh: section });
+const rulesSchema = z.object({ acls: ruleListSchema, grants: ruleListSchema, ssh: ruleListSchema });
 
 /** Extracts a policy's rules in lower case, because Tailscale treats keys as case-insensitive. */
-function rulesOf(live: LivePolicy): z.output<typeof rulesSchema> {
+function parsePolicyRules(live: LivePolicy): z.output<typeof rulesSchema> {
   return rulesSchema.parse(JSON.parse(JSON.stringify(live).toLowerCase()));
 }
 
@@ -107,6 +107,6 @@ function taggedByFoundation(env: TailnetEnvironment): DeviceTagging[] {
   return requiredTags(env).filter(({ taggedBy }) => taggedBy === "foundation");
 }
 
-function tagsOf({ address }: DeviceTagging, devices: readonly TailnetDevice[]): readonly string[] {
+function currentDeviceTags({ address }: DeviceTagging, devices: readonly TailnetDevice[]): readonly string[] {
   return devices.find(({ addresses }) => addresses.includes(address))?.tags ?? [];
 }

@@ -10,18 +10,18 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { probedNodes } from "../probe/plan";
-import { expectedDevices, deviceOutcome, keyOutcome, tagOutcome, type ExpectedDevice } from "./devices";
-import { clientTagOutcome, hasAllowAllRule, lockoutOutcome, scopesOutcome } from "./tailnet-access";
+import { expectedDevices, deviceOutcome, deviceKeyExpiryOutcome, tagOutcome, type ExpectedDevice } from "./devices";
+import { clientTagOutcome, hasAllowAllRule, sshLockoutOutcome, scopesOutcome } from "./tailnet-access";
 
-const SERVICE = {
+const TAILSCALE_SERVICE = {
   public: true,
   name: "Tailscale's API",
   address: "https://api.tailscale.com",
   checkCommand: "curl -I https://api.tailscale.com",
 };
-const CREDENTIALS = "TAILSCALE_API_KEY, or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET";
+const TAILSCALE_CREDENTIALS_HINT = "TAILSCALE_API_KEY, or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET";
 
-function giveCredentials(env: TailnetEnvironment): string {
+function setCredentialsFix(env: TailnetEnvironment): string {
   return (
     "export TAILSCALE_API_KEY=<key of an administrator>, " +
     `or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET of a client with the scopes ${requiredScopes(env).join(", ")}`
@@ -33,7 +33,7 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
   const { controlServer } = env.tailnet;
   const service = controlServer
     ? { name: "headscale's API", address: controlServer, checkCommand: `curl -I ${controlServer}` }
-    : SERVICE;
+    : TAILSCALE_SERVICE;
   const check = (
     id: string,
     title: string,
@@ -42,8 +42,8 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
     id: `tailnet.${id}`,
     target: "Tailnet",
     title,
-    needs: [service.address, CREDENTIALS],
-    run: (context) => checkService(service, () => withCredentials(context, giveCredentials(env), run)),
+    needs: [service.address, TAILSCALE_CREDENTIALS_HINT],
+    run: (context) => checkService(service, () => withCredentials(context, setCredentialsFix(env), run)),
   });
   const deviceCheck = (id: string, title: string, judge: (devices: readonly TailnetDevice[]) => Outcome): Check =>
     check(id, title, async (tailscale, context) => judge(await context.devices(tailscale)));
@@ -52,9 +52,9 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
       const { id, title, tags, personal } = expected;
       return [
         deviceCheck(`${id}.device`, `${title} joined`, (devices) => deviceOutcome(expected, devices)),
-        deviceCheck(`${id}.key`, `${title} key expiry`, (devices) => keyOutcome(expected, devices)),
+        deviceCheck(`${id}.key`, `${title} key expiry`, (devices) => deviceKeyExpiryOutcome(expected, devices)),
         ...(tags.length > 0 || personal
-          ? [check(`${id}.tag`, `${title} tags`, (tailscale, context) => deviceTags(expected, tailscale, context))]
+          ? [check(`${id}.tag`, `${title} tags`, (tailscale, context) => checkDeviceTags(expected, tailscale, context))]
           : []),
       ];
     }),
@@ -65,10 +65,10 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
       ? [
           check("scopes", "scopes of the credentials", (tailscale) => scopesOutcome(env, tailscale)),
           check("client-tag", "tag of the OAuth client", (tailscale) => clientTagOutcome(env, tailscale)),
-          check("ssh", "SSH after tagging", (tailscale, context) => sshAfterTagging(env, tailscale, context)),
+          check("ssh", "SSH after tagging", (tailscale, context) => checkSshAfterTagging(env, tailscale, context)),
         ]
       : []),
-    check("policy", "policy with the platform's rules in it", (tailscale) => policy(env, tailscale)),
+    check("policy", "policy with the platform's rules in it", (tailscale) => checkPolicy(env, tailscale)),
     // headscale has split DNS in its own configuration.
     ...(controlServer
       ? []
@@ -97,7 +97,7 @@ async function withCredentials(
   }
 }
 
-async function deviceTags(
+async function checkDeviceTags(
   expected: ExpectedDevice,
   tailscale: TailscaleClient,
   context: DoctorContext,
@@ -110,7 +110,7 @@ async function deviceTags(
   return tagOutcome(expected, devices, (tag) => live.includes(`"${tag}":`));
 }
 
-async function sshAfterTagging(
+async function checkSshAfterTagging(
   env: TailnetEnvironment,
   tailscale: TailscaleClient,
   context: DoctorContext,
@@ -119,7 +119,7 @@ async function sshAfterTagging(
   const facts = await Promise.all(nodes.map((node) => context.facts(node))).catch(() => undefined);
   if (!facts) return inconclusive("not checked: SSH login to a node failed", "Restore SSH access to every node first");
   const serving = nodes.filter((_, i) => facts[i].tailscale?.ssh).map(({ name }) => name);
-  return lockoutOutcome(env, serving, await context.devices(tailscale), await tailscale.policy());
+  return sshLockoutOutcome(env, serving, await context.devices(tailscale), await tailscale.policy());
 }
 
 /**
@@ -143,7 +143,7 @@ export function witnessOutcome(name: string, devices: readonly TailnetDevice[]):
   );
 }
 
-async function policy(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
   const live = await tailscale.policy();
   if (allowsAllImplicitly(live))
     return fail(

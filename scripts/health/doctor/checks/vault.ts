@@ -8,14 +8,14 @@ import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { clockOutcome } from "../clock";
 import type { DoctorContext } from "../context";
-import { checkService, type Service } from "../../../systems/service-check";
-import { MIN_TOKEN_LIFE, MIN_VAULT, SERVER_CLOCK_SKEW } from "../thresholds";
+import { checkService, type CheckedService } from "../../../systems/service-check";
+import { MIN_TOKEN_LIFETIME, MIN_VAULT_VERSION, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
 
-const TOKEN = "VAULT_TOKEN";
-const GIVE_TOKEN = `export ${TOKEN}=<a token that may write mounts, auth methods and policies>`;
+const TOKEN_VARIABLE = "VAULT_TOKEN";
+const SET_TOKEN_FIX = `export ${TOKEN_VARIABLE}=<a token that may write mounts, auth methods and policies>`;
 
-type Rights = Readonly<Record<string, readonly string[]>>;
+type CapabilitiesByPath = Readonly<Record<string, readonly string[]>>;
 type Vault = NonNullable<Environment["vault"]>;
 
 interface CheckOptions {
@@ -40,24 +40,24 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
     title,
     needs,
     run: (context) => {
-      if (needs.includes(TOKEN) && !context.credentials.vaultToken)
-        return Promise.resolve(inconclusive(`not checked: ${TOKEN} is not set`, GIVE_TOKEN));
+      if (needs.includes(TOKEN_VARIABLE) && !context.credentials.vaultToken)
+        return Promise.resolve(inconclusive(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX));
       return checkService(
-        service(settings, context, server),
-        () => (needs.includes(TOKEN) ? whileUnsealed(settings, context, run) : run(context)),
+        describeVaultService(settings, context, server),
+        () => (needs.includes(TOKEN_VARIABLE) ? runIfUnsealed(settings, context, run) : run(context)),
         after === `vault.${id}` ? undefined : after,
       );
     },
   });
   const ofServer = (server: string): CheckOptions => ({ needs: [server], server, after: `vault.${server}.unsealed` });
-  const withToken = { needs: [address, TOKEN] };
+  const withToken = { needs: [address, TOKEN_VARIABLE] };
   return [
     check("answers", "reachable", async ({ vault }) => pass(`${address}, version ${(await vault().health()).version}`)),
     ...servers.flatMap((server) => [
       check(
         `${server}.unsealed`,
         `${server} unsealed`,
-        async ({ vault }) => sealOutcome(addressOf(settings, server), await vault(server).health()),
+        async ({ vault }) => sealOutcome(vaultServerUrl(settings, server), await vault(server).health()),
         ofServer(server),
       ),
       check(
@@ -72,14 +72,19 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
         async ({ vault }) =>
           clockOutcome(
             (await vault(server).health()).clock,
-            SERVER_CLOCK_SKEW,
+            MAX_SERVER_CLOCK_SKEW,
             "identities that Nomad signs would be refused",
             `On ${server}: timedatectl set-ntp true; on this machine too, if it is the one that is wrong`,
           ),
         ofServer(server),
       ),
     ]),
-    check("token", "deploy token", (context) => token(neededRights(settings, nomad.namespace), context), withToken),
+    check(
+      "token",
+      "deploy token",
+      (context) => checkDeployToken(requiredCapabilities(settings, nomad.namespace), context),
+      withToken,
+    ),
     check(
       "mount",
       `secrets mount ${kvMount}`,
@@ -89,14 +94,14 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
     check(
       "login",
       `login ${authPath}`,
-      async ({ vault }) => loginOutcome(settings, await vault().authMethods()),
+      async ({ vault }) => authMethodOutcome(settings, await vault().authMethods()),
       withToken,
     ),
   ];
 }
 
 /** Runs a check only if Vault is unsealed. A sealed Vault responds only to health requests. */
-async function whileUnsealed(
+async function runIfUnsealed(
   { servers }: Vault,
   context: DoctorContext,
   run: (context: DoctorContext) => Promise<Outcome>,
@@ -107,8 +112,8 @@ async function whileUnsealed(
     : run(context);
 }
 
-function service(vault: Vault, { credentials }: DoctorContext, server?: string): Service {
-  const address = addressOf(vault, server);
+function describeVaultService(vault: Vault, { credentials }: DoctorContext, server?: string): CheckedService {
+  const address = vaultServerUrl(vault, server);
   return {
     name: "Vault",
     address,
@@ -119,7 +124,7 @@ function service(vault: Vault, { credentials }: DoctorContext, server?: string):
 }
 
 /** Returns one server's URL, with the scheme and port of Vault's address. */
-function addressOf(vault: Vault, server?: string): string {
+function vaultServerUrl(vault: Vault, server?: string): string {
   const address = new URL(vault.address);
   if (server !== undefined) address.hostname = server;
   return address.origin;
@@ -152,10 +157,10 @@ export function sealOutcome(
  * 1.14.
  */
 export function versionOutcome(server: string, { version }: VaultHealth): Outcome {
-  return compareVersions(version, MIN_VAULT) < 0
+  return compareVersions(version, MIN_VAULT_VERSION) < 0
     ? fail(
-        `${version} is older than ${MIN_VAULT}, the first version that accepts Nomad's workload identities`,
-        `Upgrade Vault on ${server} to ${MIN_VAULT} or later`,
+        `${version} is older than ${MIN_VAULT_VERSION}, the first version that accepts Nomad's workload identities`,
+        `Upgrade Vault on ${server} to ${MIN_VAULT_VERSION} or later`,
       )
     : pass(version);
 }
@@ -163,7 +168,7 @@ export function versionOutcome(server: string, { version }: VaultHealth): Outcom
 /**
  * Returns the paths that foundation writes, with the capabilities for each. Enabling an auth method also needs sudo.
  */
-function neededRights(vault: Vault, namespace: string): Rights {
+function requiredCapabilities(vault: Vault, namespace: string): CapabilitiesByPath {
   return {
     ...(vault.existingKvMount ? {} : { [`sys/mounts/${vault.kvMount}`]: ["create", "update"] }),
     [`sys/auth/${vault.authPath}`]: ["sudo"],
@@ -173,17 +178,17 @@ function neededRights(vault: Vault, namespace: string): Rights {
   };
 }
 
-async function token(needed: Rights, { vault }: DoctorContext): Promise<Outcome> {
+async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorContext): Promise<Outcome> {
   const own = await vault().ownToken();
   if (!own)
     return fail(
       "the token has expired, was revoked, or is of another Vault or namespace",
-      `vault login, or ${GIVE_TOKEN}`,
+      `vault login, or ${SET_TOKEN_FIX}`,
     );
-  if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_TOKEN_LIFE.seconds)
+  if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_TOKEN_LIFETIME.seconds)
     return fail(
-      `expires in ${own.ttlSeconds} s, too soon for a first deploy (${MIN_TOKEN_LIFE})`,
-      `vault token renew -increment=${MIN_TOKEN_LIFE}, or log in again`,
+      `expires in ${own.ttlSeconds} s, too soon for a first deploy (${MIN_TOKEN_LIFETIME})`,
+      `vault token renew -increment=${MIN_TOKEN_LIFETIME}, or log in again`,
     );
   const has = await vault().capabilities(Object.keys(needed));
   if (!has)
@@ -197,22 +202,22 @@ async function token(needed: Rights, { vault }: DoctorContext): Promise<Outcome>
   return lacking.length > 0
     ? fail(
         `may not write ${lacking.join(", ")}, which foundation does`,
-        `${GIVE_TOKEN}; a policy needs create, update, and sudo for sys/auth/*`,
+        `${SET_TOKEN_FIX}; a policy needs create, update, and sudo for sys/auth/*`,
       )
     : pass("accepted, may write what foundation writes");
 }
 
-const seeMounts = (what: string): Outcome => inconclusive(`the token may not list ${what}`, GIVE_TOKEN);
+const listingDeniedOutcome = (what: string): Outcome => inconclusive(`the token may not list ${what}`, SET_TOKEN_FIX);
 
 export function mountOutcome(vault: Vault, mounts: ReadonlyMap<string, VaultMount> | undefined): Outcome {
-  if (!mounts) return seeMounts("mounts");
+  if (!mounts) return listingDeniedOutcome("mounts");
   const conflict = kvMountConflict(vault, mounts);
   if (conflict) return fail(conflict.problem, conflict.fix);
   return pass(mounts.has(vault.kvMount) ? "exists, KV version 2" : "free: foundation creates it");
 }
 
-export function loginOutcome(vault: Vault, methods: ReadonlyMap<string, VaultMount> | undefined): Outcome {
-  if (!methods) return seeMounts("auth methods");
+export function authMethodOutcome(vault: Vault, methods: ReadonlyMap<string, VaultMount> | undefined): Outcome {
+  if (!methods) return listingDeniedOutcome("auth methods");
   const conflict = authMethodConflict(vault, methods);
   if (conflict) return fail(conflict.problem, conflict.fix);
   return pass(methods.has(vault.authPath) ? "exists, of type jwt" : "free: foundation creates it");

@@ -7,13 +7,13 @@ import { checkService } from "../../../systems/service-check";
 import { VULTR_API, VULTR_CURL_HINTS } from "../../../systems/vultr";
 
 type VultrEnvironment = Extract<Environment["vultr"], { enabled: true }>;
-const SERVICE = {
+const VULTR_SERVICE = {
   public: true,
   name: "Vultr's API",
   address: VULTR_API,
   checkCommand: VULTR_CURL_HINTS.regions,
 };
-const KEY = "VULTR_API_KEY";
+const API_KEY_VARIABLE = "VULTR_API_KEY";
 
 export function vultrChecks({ vultr }: Environment): Check[] {
   if (!vultr.enabled) return [];
@@ -26,15 +26,15 @@ export function vultrChecks({ vultr }: Environment): Check[] {
     id: `vultr.${id}`,
     target: "Vultr",
     title,
-    needs: [SERVICE.address, ...needs],
-    run: (context) => checkService(SERVICE, () => run(context)),
+    needs: [VULTR_SERVICE.address, ...needs],
+    run: (context) => checkService(VULTR_SERVICE, () => run(context)),
   });
   return [
     check("plan", `plan ${vultr.plan} in ${vultr.region}`, [], ({ vultr: api }) => plan(vultr, api)),
     check("os", "operating system", [], async ({ vultr: api }) =>
-      systemOutcome(vultr.os, await api.operatingSystems()),
+      operatingSystemOutcome(vultr.os, await api.operatingSystems()),
     ),
-    check("key", "API key", [KEY], key),
+    check("key", "API key", [API_KEY_VARIABLE], checkApiKey),
   ];
 }
 
@@ -55,7 +55,7 @@ async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vult
 }
 
 /** Checks that exactly one operating system has the configured name, because Terraform looks it up by name. */
-export function systemOutcome(wanted: string, offered: readonly string[]): Outcome {
+export function operatingSystemOutcome(wanted: string, offered: readonly string[]): Outcome {
   const found = offered.filter((name) => name === wanted).length;
   if (found === 1) return pass(wanted);
   const similar = [...new Set(offered.filter((name) => name.split(" ")[0] === wanted.split(" ")[0]))].join(", ");
@@ -65,11 +65,11 @@ export function systemOutcome(wanted: string, offered: readonly string[]): Outco
   );
 }
 
-async function key({ vultr, credentials }: DoctorContext): Promise<Outcome> {
+async function checkApiKey({ vultr, credentials }: DoctorContext): Promise<Outcome> {
   if (!credentials.vultrKey)
     return inconclusive(
-      `not checked: ${KEY} is not set`,
-      `export ${KEY}=<key of the account that pays for the witness>`,
+      `not checked: ${API_KEY_VARIABLE} is not set`,
+      `export ${API_KEY_VARIABLE}=<key of the account that pays for the witness>`,
     );
   return (await vultr.keyAccepted())
     ? pass("accepted")

@@ -7,9 +7,9 @@ import { parseJson } from "../../../command/json";
 import type { Listener } from "../probe/facts";
 import { FactLines } from "../probe/lines";
 import type { ProbedNode } from "../probe/plan";
-import { BEGIN, dnsQuestion, END } from "../probe/script";
+import { PROBE_BEGIN_MARKER, encodeDnsQuery, PROBE_END_MARKER } from "../probe/script";
 
-const addresses = z.array(z.string());
+const addressListSchema = z.array(z.string());
 
 /** `DebugConfig` of /v1/agent/self: the effective configuration, with every secret hidden. */
 const configSchema = z.object({
@@ -21,13 +21,13 @@ const configSchema = z.object({
   ACLsEnabled: z.boolean(),
   ACLResolverSettings: z.object({ ACLDefaultPolicy: z.string(), ACLDownPolicy: z.string() }),
   ACLTokens: z.object({ EnablePersistence: z.boolean() }),
-  HTTPAddrs: addresses,
+  HTTPAddrs: addressListSchema,
   HTTPPort: z.number(),
-  DNSAddrs: addresses,
+  DNSAddrs: addressListSchema,
   DNSPort: z.number(),
   DNSDomain: z.string(),
   DNSAltDomain: z.string(),
-  DNSRecursors: addresses,
+  DNSRecursors: addressListSchema,
   LeaveOnTerm: z.boolean(),
   SkipLeaveOnInt: z.boolean(),
   ConsulRaftHeartbeatTimeout: z.string(),
@@ -75,7 +75,7 @@ export interface AgentQuery {
   readonly token: string | undefined;
 }
 
-const NOT_HTTP: readonly number[] = [
+const NON_HTTP_PORTS: readonly number[] = [
   P.consulRpc,
   P.consulSerfLan,
   P.consulSerfWan,
@@ -84,7 +84,7 @@ const NOT_HTTP: readonly number[] = [
   P.consulDns,
   P.dns,
 ];
-const NOT_DNS: readonly number[] = [P.consulSerfLan, P.consulSerfWan];
+const NON_DNS_PORTS: readonly number[] = [P.consulSerfLan, P.consulSerfWan];
 
 /**
  * Reads the configuration, process details and token state of a node's Consul agent.
@@ -108,8 +108,8 @@ export async function readConsulAgent(run: RunOnNode, query: AgentQuery): Promis
       executable: facts.one("executable") ?? "",
       unit: facts.one("unit") || undefined,
       leavesOnStop: facts.one("leaves_on_stop") === "yes",
-      mayBindDnsPort: canBind(facts.one("CapEff")) || Number(facts.one("unprivileged_from")) <= P.dns,
-      mayGainCapability: canBind(facts.one("CapBnd")),
+      mayBindDnsPort: hasNetBindCapability(facts.one("CapEff")) || Number(facts.one("unprivileged_from")) <= P.dns,
+      mayGainCapability: hasNetBindCapability(facts.one("CapBnd")),
     },
     storedTokens: facts.all("stored_token") as TokenRole[],
     dnsAnswers: new Map(facts.parts("dns").map(([at, bytes]) => [at, bytes.split(" ").filter(Boolean).map(Number)])),
@@ -117,7 +117,7 @@ export async function readConsulAgent(run: RunOnNode, query: AgentQuery): Promis
 }
 
 /** Returns whether a hexadecimal capability set includes CAP_NET_BIND_SERVICE (bit 10). */
-function canBind(capabilities: string | undefined): boolean {
+function hasNetBindCapability(capabilities: string | undefined): boolean {
   return (Number.parseInt((capabilities ?? "0").slice(-4), 16) & (1 << 10)) !== 0;
 }
 
@@ -131,18 +131,18 @@ function agentScript({ node, domain, listeners, token }: AgentQuery): string {
   const rights = (...wanted: readonly (readonly [string, string, string])[]): string =>
     JSON.stringify(wanted.map(([Resource, Segment, Access]) => ({ Resource, Segment, Access })));
   const settings = {
-    begin: BEGIN,
-    end: END,
+    begin: PROBE_BEGIN_MARKER,
+    end: PROBE_END_MARKER,
     pid: `${listeners[0].pid ?? ""}`,
     token: token ?? "",
-    http_endpoints: endpoints("tcp", NOT_HTTP).join(" "),
-    dns_endpoints: endpoints("udp", NOT_DNS).join(" "),
-    dns_question: dnsQuestion(`consul.service.${domain}`),
+    http_endpoints: endpoints("tcp", NON_HTTP_PORTS).join(" "),
+    dns_endpoints: endpoints("udp", NON_DNS_PORTS).join(" "),
+    dns_question: encodeDnsQuery(`consul.service.${domain}`),
     agent_rights: rights(["node", node.name, "write"]),
     dns_rights: rights(["node", node.name, "read"], ...PLATFORM_SERVICES.map((s) => ["service", s, "read"] as const)),
   };
-  return [...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`), AGENT_BODY].join("\n");
+  return [...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`), AGENT_PROBE_BODY].join("\n");
 }
 
 /** The body of the script that inspects the agent. `agentScript` prepends its variables. */
-const AGENT_BODY = loadShellScript("scripts/health/doctor/existing-consul/agent.sh");
+const AGENT_PROBE_BODY = loadShellScript("scripts/health/doctor/existing-consul/agent.sh");

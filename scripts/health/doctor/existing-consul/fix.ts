@@ -8,13 +8,13 @@ import { consulCurlHint } from "../../../systems/consul/client";
 import type { AgentProcess, ReadableAgent, TokenRole } from "./agent";
 import { formatHcl, type Settings } from "./settings";
 
-const CAPABILITY = "CAP_NET_BIND_SERVICE";
+const BIND_CAPABILITY = "CAP_NET_BIND_SERVICE";
 const LOCAL_API = `http://127.0.0.1:${CLUSTER_PORTS.consulHttp}`;
 /**
  * Command that waits until the restarted agent sees a leader. The next server may restart only after this one has
  * rejoined.
  */
-const AWAIT_LEADER = `timeout 120 sh -c 'until ${consulCurlHint(LOCAL_API)} -sf --noproxy 127.0.0.1 | grep :; do sleep 1; done'`;
+const AWAIT_LEADER_COMMAND = `timeout 120 sh -c 'until ${consulCurlHint(LOCAL_API)} -sf --noproxy 127.0.0.1 | grep :; do sleep 1; done'`;
 const OVERRIDING_FLAGS: Readonly<Record<string, string>> = {
   node_name: "node",
   "ports.http": "http-port",
@@ -24,8 +24,8 @@ const OVERRIDING_FLAGS: Readonly<Record<string, string>> = {
 /** Returns the lines that are missing from the `[Service]` section of the agent's systemd unit. */
 export function missingUnitSettings({ leavesOnStop, mayBindDnsPort, mayGainCapability }: AgentProcess): string[] {
   return [
-    ...(mayBindDnsPort ? [] : [`AmbientCapabilities=${CAPABILITY}`]),
-    ...(mayBindDnsPort || mayGainCapability ? [] : [`CapabilityBoundingSet=${CAPABILITY}`]),
+    ...(mayBindDnsPort ? [] : [`AmbientCapabilities=${BIND_CAPABILITY}`]),
+    ...(mayBindDnsPort || mayGainCapability ? [] : [`CapabilityBoundingSet=${BIND_CAPABILITY}`]),
     ...(leavesOnStop ? ["ExecStop="] : []),
   ];
 }
@@ -50,8 +50,8 @@ export function settingsCommands({ config, process }: ReadableAgent, settings: S
   ];
   return [
     ...notes.filter((note) => note !== false).map((note) => `# ${note}`),
-    ...(Object.keys(settings).length > 0 ? writeConfig(process, formatHcl(settings)) : []),
-    ...restart(process),
+    ...(Object.keys(settings).length > 0 ? writeConfigCommands(process, formatHcl(settings)) : []),
+    ...restartCommands(process),
   ];
 }
 
@@ -59,7 +59,7 @@ export function settingsCommands({ config, process }: ReadableAgent, settings: S
  * Returns commands that write a new config file. It sorts last, so it overrides the operator's files without replacing
  * any.
  */
-function writeConfig({ configDir, configFiles }: AgentProcess, hcl: readonly string[]): string[] {
+function writeConfigCommands({ configDir, configFiles }: AgentProcess, hcl: readonly string[]): string[] {
   const dir = (configDir ?? "/etc/consul.d").replace(/\/+$/, "");
   const used = configFiles.map((file) => Number(/\/zz-gvfx-(\d+)\.hcl$/.exec(file)?.[1] ?? 0));
   const file = `${dir}/zz-gvfx-${Math.max(0, ...used) + 1}.hcl`;
@@ -71,10 +71,13 @@ function writeConfig({ configDir, configFiles }: AgentProcess, hcl: readonly str
   ];
 }
 
-function restart(process: AgentProcess): string[] {
+function restartCommands(process: AgentProcess): string[] {
   const { unit, mayBindDnsPort, executable } = process;
   if (!unit)
-    return [...(mayBindDnsPort ? [] : [`sudo setcap ${CAPABILITY}=+ep ${quoted(executable)}`]), "# Restart the agent."];
+    return [
+      ...(mayBindDnsPort ? [] : [`sudo setcap ${BIND_CAPABILITY}=+ep ${quoted(executable)}`]),
+      "# Restart the agent.",
+    ];
   const lines = missingUnitSettings(process);
   const folder = `/etc/systemd/system/${unit}.d`;
   const dropIn = [
@@ -85,7 +88,7 @@ function restart(process: AgentProcess): string[] {
     "EOF",
     "sudo systemctl daemon-reload",
   ];
-  return [...(lines.length > 0 ? dropIn : []), `sudo systemctl restart ${unit}`, AWAIT_LEADER];
+  return [...(lines.length > 0 ? dropIn : []), `sudo systemctl restart ${unit}`, AWAIT_LEADER_COMMAND];
 }
 
 /** Returns commands that create and store the agent's tokens without printing their secrets. */

@@ -25,7 +25,11 @@ export function missingSettings(env: Environment, node: Node, { config, storedTo
     ["recursors", env.consul.recursors, config.DNSRecursors.length === 0],
     ["leave_on_terminate", false, config.LeaveOnTerm],
     ["skip_leave_on_interrupt", true, !config.SkipLeaveOnInt],
-    ["session_ttl_min", `${env.lease.ttl}`, config.ServerMode && seconds(config.SessionTTLMin) > env.lease.ttl.seconds],
+    [
+      "session_ttl_min",
+      `${env.lease.ttl}`,
+      config.ServerMode && parseGoDurationSeconds(config.SessionTTLMin) > env.lease.ttl.seconds,
+    ],
     ["acl.enabled", true, !config.ACLsEnabled],
     ["acl.default_policy", "deny", ACLDefaultPolicy !== "deny"],
     ["acl.down_policy", "extend-cache", ACLDownPolicy === "allow"],
@@ -36,9 +40,13 @@ export function missingSettings(env: Environment, node: Node, { config, storedTo
     [
       "performance.raft_multiplier",
       multiplier,
-      config.ServerMode && seconds(config.ConsulRaftHeartbeatTimeout) > multiplier,
+      config.ServerMode && parseGoDurationSeconds(config.ConsulRaftHeartbeatTimeout) > multiplier,
     ],
-    ["telemetry.prometheus_retention_time", "1m", scraped && seconds(config.Telemetry.PrometheusOpts.Expiration) === 0],
+    [
+      "telemetry.prometheus_retention_time",
+      "1m",
+      scraped && parseGoDurationSeconds(config.Telemetry.PrometheusOpts.Expiration) === 0,
+    ],
   ];
   const http = listenAddresses(config.HTTPAddrs, hosts, true);
   // Keep a wildcard DNS address only if it already serves port 53 with recursors. Otherwise the new settings would make
@@ -81,7 +89,7 @@ function listenAddresses(
 const UNIT_SECONDS: Readonly<Record<string, number>> = { h: 3_600, m: 60, s: 1, ms: 0.001 };
 
 /** Parses a Go duration, such as "1m30s". */
-function seconds(duration: string): number {
+function parseGoDurationSeconds(duration: string): number {
   const parts = [...duration.matchAll(/([\d.]+)(ms|h|m|s)/g)];
   return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * UNIT_SECONDS[unit], 0);
 }

@@ -2,10 +2,10 @@
 import {
   connectionStates,
   DOCKER_CHAINS,
-  inNetwork,
-  isInterface,
+  isInNetwork,
+  matchesInterface,
   negate,
-  UNKNOWN,
+  UNKNOWN_MATCH,
   type Action,
   type BaseChain,
   type Match,
@@ -38,7 +38,7 @@ function parseRule(words: readonly string[]): Rule {
     const value = words[i + 1] ?? "";
     if (word === "-j") return { matches, action: parseTarget(value) };
     if (word === "-g") return { matches, action: { goto: value } };
-    if (!word.startsWith("-") || WITHOUT_EFFECT.includes(word)) continue;
+    if (!word.startsWith("-") || IGNORED_OPTIONS.includes(word)) continue;
     const match = parseMatch(word, value);
     matches.push(words[i - 1] === "!" ? negate(match) : match);
   }
@@ -55,19 +55,19 @@ function parseTarget(target: string): Action {
   return target === "RETURN" ? "return" : { jump: target };
 }
 
-const WITHOUT_EFFECT = ["-m", "--comment", "--limit", "--limit-burst", "--set"];
+const IGNORED_OPTIONS = ["-m", "--comment", "--limit", "--limit-burst", "--set"];
 
 function parseMatch(option: string, value: string): Match {
   const values = value.toLowerCase().split(",");
   switch (option) {
     case "-i":
-      return ({ inInterface }) => isInterface(inInterface, value);
+      return ({ inInterface }) => matchesInterface(inInterface, value);
     case "-o":
-      return ({ outInterface = "" }) => isInterface(outInterface, value);
+      return ({ outInterface = "" }) => matchesInterface(outInterface, value);
     case "-s":
-      return ({ source }) => inNetwork(source, value);
+      return ({ source }) => isInNetwork(source, value);
     case "-d":
-      return ({ destination }) => inNetwork(destination, value);
+      return ({ destination }) => isInNetwork(destination, value);
     case "-p":
       return ({ protocol }) => value === protocol || value === "all";
     case "--dport":
@@ -77,13 +77,13 @@ function parseMatch(option: string, value: string): Match {
     case "--sport":
     case "--sports":
       // Clients use ephemeral source ports, so a rule for lower ports never matches, and any other rule may match.
-      return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNKNOWN;
+      return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNKNOWN_MATCH;
     case "--state":
     case "--ctstate":
       return (packet) => connectionStates(packet).some((state) => values.includes(state));
     case "--dst-type":
       return ({ outInterface }) => values.includes(outInterface === undefined ? "local" : "unicast");
     default:
-      return UNKNOWN;
+      return UNKNOWN_MATCH;
   }
 }

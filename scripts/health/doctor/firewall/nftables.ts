@@ -4,10 +4,10 @@ import { isRecord } from "../../../command/json";
 import {
   connectionStates,
   DOCKER_CHAINS,
-  inNetwork,
-  isInterface,
+  isInNetwork,
+  matchesInterface,
   negate,
-  UNKNOWN,
+  UNKNOWN_MATCH,
   type Action,
   type BaseChain,
   type Match,
@@ -15,15 +15,17 @@ import {
   type Rule,
 } from "./rules";
 
-const inTable = z.object({ family: z.string(), table: z.string() });
-const collectionSchema = inTable.extend({ name: z.string(), elem: z.array(z.unknown()).default([]) });
+const tableMemberSchema = z.object({ family: z.string(), table: z.string() });
+const collectionSchema = tableMemberSchema.extend({ name: z.string(), elem: z.array(z.unknown()).default([]) });
 const rulesetSchema = z.object({
   nftables: z.array(
     z.object({
-      chain: inTable
+      chain: tableMemberSchema
         .extend({ name: z.string(), hook: z.string().optional(), policy: z.string().optional() })
         .optional(),
-      rule: inTable.extend({ chain: z.string(), expr: z.array(z.record(z.string(), z.unknown())) }).optional(),
+      rule: tableMemberSchema
+        .extend({ chain: z.string(), expr: z.array(z.record(z.string(), z.unknown())) })
+        .optional(),
       set: collectionSchema.optional(),
       map: collectionSchema.optional(),
     }),
@@ -31,7 +33,7 @@ const rulesetSchema = z.object({
 });
 
 /** Returns the elements of an anonymous or named set or map. Any other value is treated as a set of one. */
-type Elements = (value: unknown) => readonly unknown[];
+type SetElementResolver = (value: unknown) => readonly unknown[];
 
 /** Returns the IPv4 input and forward base chains, or undefined if the JSON is not an nftables ruleset. */
 export function parseNftables(json: unknown): BaseChain[] | undefined {
@@ -41,9 +43,9 @@ export function parseNftables(json: unknown): BaseChain[] | undefined {
     const { family, table, name, hook, policy } = chain;
     // Docker's own table accepts what Docker publishes.
     if ((hook !== "input" && hook !== "forward") || table === "docker-bridges") return [];
-    const sameTable = (other: z.output<typeof inTable> | undefined): boolean =>
+    const sameTable = (other: z.output<typeof tableMemberSchema> | undefined): boolean =>
       other?.family === family && other.table === table;
-    const elements: Elements = (value) => {
+    const elements: SetElementResolver = (value) => {
       if (typeof value === "string" && value.startsWith("@"))
         return (
           entries.map(({ set, map }) => set ?? map).find((c) => sameTable(c) && `@${c?.name}` === value)?.elem ?? []
@@ -69,10 +71,10 @@ export function parseNftables(json: unknown): BaseChain[] | undefined {
   });
 }
 
-const WITHOUT_EFFECT = ["counter", "log", "mangle", "set", "flow"];
+const IGNORED_STATEMENTS = ["counter", "log", "mangle", "set", "flow"];
 
 /** Converts an nftables rule's statements to rules. A verdict map becomes one rule per entry. */
-function parseRule(statements: readonly Record<string, unknown>[], elements: Elements): Rule[] {
+function parseRule(statements: readonly Record<string, unknown>[], elements: SetElementResolver): Rule[] {
   const matches: Match[] = [];
   for (const statement of statements) {
     const { match, vmap, limit } = statement;
@@ -80,14 +82,14 @@ function parseRule(statements: readonly Record<string, unknown>[], elements: Ele
     if (action) return [{ matches, action }];
     if (isRecord(vmap))
       return (elements(vmap.data) as [unknown, Record<string, unknown>][]).map(([key, verdict]) => ({
-        matches: [...matches, isAnyOf(vmap.key, elements(key))],
+        matches: [...matches, matchAnyOf(vmap.key, elements(key))],
         action: parseAction(verdict) ?? "continue",
       }));
     if (isRecord(match)) {
-      const equal = isAnyOf(match.left, elements(match.right));
-      matches.push(match.op === "!=" ? negate(equal) : match.op === "==" || match.op === "in" ? equal : UNKNOWN);
+      const equal = matchAnyOf(match.left, elements(match.right));
+      matches.push(match.op === "!=" ? negate(equal) : match.op === "==" || match.op === "in" ? equal : UNKNOWN_MATCH);
     } else if (isRecord(limit)) matches.push(() => limit.inv !== true);
-    else if (!WITHOUT_EFFECT.some((name) => name in statement)) matches.push(UNKNOWN);
+    else if (!IGNORED_STATEMENTS.some((name) => name in statement)) matches.push(UNKNOWN_MATCH);
   }
   return [];
 }
@@ -100,10 +102,10 @@ function parseAction(statement: Record<string, unknown>): Action | undefined {
   return (["accept", "drop", "return"] as const).find((verdict) => verdict in statement);
 }
 
-function isAnyOf(selector: unknown, elements: readonly unknown[]): Match {
+function matchAnyOf(selector: unknown, elements: readonly unknown[]): Match {
   return (packet) => {
-    const values = select(selector, packet);
-    return values?.some((value) => elements.some((element) => contains(element, value)));
+    const values = selectPacketValues(selector, packet);
+    return values?.some((value) => elements.some((element) => elementContains(element, value)));
   };
 }
 
@@ -111,7 +113,7 @@ function isAnyOf(selector: unknown, elements: readonly unknown[]): Match {
  * Returns the packet's values for a selector: empty if the selector is for another protocol, undefined if it is
  * unsupported.
  */
-function select(selector: unknown, packet: Packet): readonly (string | number)[] | undefined {
+function selectPacketValues(selector: unknown, packet: Packet): readonly (string | number)[] | undefined {
   if (!isRecord(selector)) return undefined;
   const { meta, ct, payload } = selector;
   if (isRecord(ct)) return ct.key === "state" || ct.key === "status" ? connectionStates(packet) : undefined;
@@ -136,16 +138,20 @@ function select(selector: unknown, packet: Packet): readonly (string | number)[]
   return value === undefined ? undefined : [value];
 }
 
-function contains(element: unknown, value: string | number): boolean {
-  if (typeof element === "string") return isInterface(`${value}`, element);
+function elementContains(element: unknown, value: string | number): boolean {
+  if (typeof element === "string") return matchesInterface(`${value}`, element);
   if (!isRecord(element)) return element === value;
   const { prefix, range, elem } = element;
-  if (isRecord(prefix)) return inNetwork(`${value}`, `${prefix.addr}/${prefix.len}`);
-  if (Array.isArray(range)) return ordinal(range[0]) <= ordinal(value) && ordinal(value) <= ordinal(range[1]);
-  return isRecord(elem) && contains(elem.val, value);
+  if (isRecord(prefix)) return isInNetwork(`${value}`, `${prefix.addr}/${prefix.len}`);
+  if (Array.isArray(range))
+    return (
+      toComparableNumber(range[0]) <= toComparableNumber(value) &&
+      toComparableNumber(value) <= toComparableNumber(range[1])
+    );
+  return isRecord(elem) && elementContains(elem.val, value);
 }
 
 /** Converts a port or an IPv4 address to a number, for range comparison. */
-function ordinal(value: string | number): number {
+function toComparableNumber(value: string | number): number {
   return `${value}`.split(".").reduce((sum, part) => sum * 256 + Number(part), 0);
 }

@@ -36,9 +36,11 @@ export interface BaseChain {
 }
 
 /** Returns whether a base chain accepts a packet, or undefined if that depends on an unsupported match. */
-export function accepts({ hook, policy, rules, chains }: BaseChain, packet: Packet): boolean | undefined {
+export function chainAcceptsPacket({ hook, policy, rules, chains }: BaseChain, packet: Packet): boolean | undefined {
   if ((hook === "forward") !== (packet.outInterface !== undefined)) return true;
-  const verdicts = new Set([...traverse(rules, chains, packet)].map((end) => (end === "return" ? policy : end)));
+  const verdicts = new Set(
+    [...possibleVerdicts(rules, chains, packet)].map((end) => (end === "return" ? policy : end)),
+  );
   return verdicts.size === 1 ? verdicts.has("accept") : undefined;
 }
 
@@ -46,9 +48,9 @@ export function accepts({ hook, policy, rules, chains }: BaseChain, packet: Pack
  * Returns every verdict that the rules can give a packet. The recursion ends because the kernel rejects loops between
  * chains.
  */
-function traverse(rules: readonly Rule[], chains: BaseChain["chains"], packet: Packet): Set<Verdict> {
+function possibleVerdicts(rules: readonly Rule[], chains: BaseChain["chains"], packet: Packet): Set<Verdict> {
   const ends = new Set<Verdict>();
-  const enter = (chain: string): Verdict[] => [...traverse(chains.get(chain) ?? [], chains, packet)];
+  const enter = (chain: string): Verdict[] => [...possibleVerdicts(chains.get(chain) ?? [], chains, packet)];
   for (const { matches, action } of rules) {
     const results = matches.map((match) => match(packet));
     if (results.includes(false)) continue;
@@ -64,7 +66,7 @@ function traverse(rules: readonly Rule[], chains: BaseChain["chains"], packet: P
   return ends.add("return");
 }
 
-export const UNKNOWN: Match = () => undefined;
+export const UNKNOWN_MATCH: Match = () => undefined;
 
 export function negate(match: Match): Match {
   return (packet) => {
@@ -77,7 +79,7 @@ export function negate(match: Match): Match {
  * Returns whether an IPv4 address is in a network.
  * @param network an address, with or without a prefix length
  */
-export function inNetwork(address: string, network: string): boolean {
+export function isInNetwork(address: string, network: string): boolean {
   const [base, length = "32"] = network.split("/");
   if (!isIPv4(base)) return false;
   const list = new BlockList();
@@ -88,7 +90,7 @@ export function inNetwork(address: string, network: string): boolean {
 /**
  * Returns whether an interface name matches a pattern. A prefix pattern ends with `+` in iptables and `*` in nftables.
  */
-export function isInterface(name: string, pattern: string): boolean {
+export function matchesInterface(name: string, pattern: string): boolean {
   return /[+*]$/.test(pattern) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }
 

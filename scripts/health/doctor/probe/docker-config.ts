@@ -7,14 +7,22 @@ import type { FactLines } from "./lines";
 /** Shell functions that print the redacted Docker config, and test its credential helpers. */
 export const DOCKER_CONFIG_PROBE = loadShellScript("scripts/health/doctor/probe/docker-config.sh");
 
-const text = z.string().optional();
+const optionalStringSchema = z.string().optional();
 const authsSchema = z.object({
-  auths: z.record(z.string(), z.object({ auth: text, password: text, identitytoken: text })).nullish(),
+  auths: z
+    .record(
+      z.string(),
+      z.object({ auth: optionalStringSchema, password: optionalStringSchema, identitytoken: optionalStringSchema }),
+    )
+    .nullish(),
 });
-const helpersSchema = z.object({ credsStore: text, credHelpers: z.record(z.string(), z.string()).optional() });
+const helpersSchema = z.object({
+  credsStore: optionalStringSchema,
+  credHelpers: z.record(z.string(), z.string()).optional(),
+});
 
 export type DockerConfig = z.output<typeof authsSchema> & z.output<typeof helpersSchema>;
-export type HelperState = "absent" | "fails" | "answers";
+export type CredentialHelperState = "absent" | "fails" | "answers";
 
 /** Parses the redacted Docker config from the probe's output. Returns undefined if the file could not be read. */
 export function parseDockerConfig({ one }: FactLines): DockerConfig | "invalid" | undefined {

@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { ClockOffset } from "../../../systems/http";
 import type { BaseChain } from "../firewall/rules";
-import type { DockerConfig, HelperState } from "./docker-config";
+import type { DockerConfig, CredentialHelperState } from "./docker-config";
 
 export interface Listener {
   readonly protocol: "tcp" | "udp";
@@ -56,7 +56,7 @@ export interface TailscaleFacts {
     | undefined;
 }
 
-export type ReachState = "open" | "refused" | "silent" | "unresolved" | "unrouted" | "other";
+export type ConnectionAttemptResult = "open" | "refused" | "silent" | "unresolved" | "unrouted" | "other";
 
 export interface NodeFacts {
   readonly clock: ClockOffset | undefined;
@@ -97,9 +97,9 @@ export interface NodeFacts {
   /** Length of the decoded gossip key; undefined when the file could not be read. */
   readonly gossipKeyBytes: number | undefined;
   readonly dockerConfig: DockerConfig | "invalid" | undefined;
-  readonly credentialHelpers: ReadonlyMap<string, HelperState>;
+  readonly credentialHelpers: ReadonlyMap<string, CredentialHelperState>;
   /** Result of each TCP connection attempt, by `host:port`; undefined if the node lacks bash or timeout. */
-  readonly reach: ReadonlyMap<string, ReachState> | undefined;
+  readonly reach: ReadonlyMap<string, ConnectionAttemptResult> | undefined;
   /** Header bytes of each recursor's DNS response; undefined if the node lacks bash or timeout. */
   readonly recursors: ReadonlyMap<string, readonly number[]> | undefined;
   /** The node's public address as reported by external services; undefined if none responded or none was queried. */

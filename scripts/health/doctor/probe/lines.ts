@@ -1,5 +1,5 @@
 /** Parses the `name=value` lines that a probe script printed on a node. */
-import { BEGIN, END } from "./script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./script";
 
 /** Thrown when a probe script's output is incomplete. */
 export class UnreadableFacts extends Error {
@@ -14,8 +14,8 @@ export class FactLines {
 
   /** @throws UnreadableFacts if the output lacks the begin or end marker */
   constructor(lines: readonly string[]) {
-    const begin = lines.indexOf(BEGIN);
-    const end = lines.lastIndexOf(END);
+    const begin = lines.indexOf(PROBE_BEGIN_MARKER);
+    const end = lines.lastIndexOf(PROBE_END_MARKER);
     if (begin < 0 || end < begin) throw new UnreadableFacts("the probe script did not finish on the node");
     for (const line of lines.slice(begin + 1, end)) {
       const at = line.indexOf("=");

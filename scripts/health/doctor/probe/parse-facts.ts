@@ -1,14 +1,22 @@
 /** Converts the probe script's output to typed node facts. */
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
-import { mostReportedAddress } from "../../../systems/address-services";
+import { mostReportedAddress } from "../../../systems/public-address";
 import type { ClockOffset } from "../../../systems/http";
 import { parseJson } from "../../../command/json";
 import { parseIptables } from "../firewall/iptables";
 import { parseNftables } from "../firewall/nftables";
 import type { BaseChain } from "../firewall/rules";
-import type { DiskFacts, DockerFacts, FileFacts, Listener, NodeFacts, ReachState, TailscaleFacts } from "./facts";
-import { parseDockerConfig, type HelperState } from "./docker-config";
+import type {
+  DiskFacts,
+  DockerFacts,
+  FileFacts,
+  Listener,
+  NodeFacts,
+  ConnectionAttemptResult,
+  TailscaleFacts,
+} from "./facts";
+import { parseDockerConfig, type CredentialHelperState } from "./docker-config";
 import { FactLines } from "./lines";
 
 /** Parses the probe's output lines. @throws UnreadableFacts if the script did not finish */
@@ -37,16 +45,18 @@ export function parseFacts(lines: readonly string[], clock: ClockOffset | undefi
     docker: dockerFacts(parts("docker")[0], one("docker_registries")),
     dockerRoot: one("docker_root") || undefined,
     tailscale: tailscaleFacts(one("tailscale"), one("tailscale_status"), one("tailscale_ssh") === "yes"),
-    listeners: one("listening") === "known" ? all("listener").flatMap((line) => listener(line)) : undefined,
+    listeners: one("listening") === "known" ? all("listener").flatMap((line) => parseListener(line)) : undefined,
     marked: one("marked") === "yes",
     foreign: one("ownership") === "known" ? [...new Set(all("foreign"))] : undefined,
     files: new Map(parts("file").map(([path, ...facts]) => [path, fileFacts(facts)])),
-    certificates: new Map(parts("certificate").map(([path, pem]) => [path, certificatesOf(pem ?? "")])),
+    certificates: new Map(parts("certificate").map(([path, pem]) => [path, parseCertificates(pem ?? "")])),
     gossipKeyBytes: one("gossip_key_bytes") === undefined ? undefined : Number(one("gossip_key_bytes")),
     dockerConfig: parseDockerConfig(facts),
-    credentialHelpers: new Map(parts("credential_helper").map(([name, state]) => [name, state as HelperState])),
+    credentialHelpers: new Map(
+      parts("credential_helper").map(([name, state]) => [name, state as CredentialHelperState]),
+    ),
     reach: seen
-      ? new Map(parts("reach").map(([host, port, state]) => [`${host}:${port}`, state as ReachState]))
+      ? new Map(parts("reach").map(([host, port, state]) => [`${host}:${port}`, state as ConnectionAttemptResult]))
       : undefined,
     recursors: seen
       ? new Map(
@@ -135,7 +145,7 @@ function tailscaleFacts(
 }
 
 /** Parses a line of `ss -lntup`: protocol, state, two queue sizes, local address, peer, users. */
-function listener(line: string): Listener[] {
+function parseListener(line: string): Listener[] {
   const match = /^(tcp|udp) \S+ \d+ \d+ (\S+):(\d+) \S+(?: users:\(\("([^"]+)"(?:,pid=(\d+))?)?/.exec(line);
   if (!match) return [];
   const [, protocol, address, port, program, pid] = match;
@@ -164,7 +174,7 @@ function fileFacts([state, owner, kind, size]: readonly string[]): FileFacts {
   };
 }
 
-function certificatesOf(text: string): X509Certificate[] {
+function parseCertificates(text: string): X509Certificate[] {
   const blocks = text.replaceAll("~", "\n").match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   return blocks.flatMap((pem) => {
     try {

@@ -70,7 +70,7 @@ export function probedNodes(env: Environment): ProbedNode[] {
       user: node.ssh.user,
       host: node.ssh.host ?? node.tailnetAddress,
       port: node.ssh.port,
-      hostKey: pinned(node),
+      hostKey: requirePinnedHostKey(node),
     })),
     ...(witness.tailnetAddress && witness.ssh.hostKey
       ? [
@@ -90,7 +90,7 @@ export function probedNodes(env: Environment): ProbedNode[] {
   ];
 }
 
-function pinned({ name, ssh }: AppNode): string {
+function requirePinnedHostKey({ name, ssh }: AppNode): string {
   if (!ssh.hostKey)
     throw new Error(
       `${name} has no host key, so its identity cannot be verified: the lab that creates it is not up; start it with: npm run lab`,
@@ -104,7 +104,7 @@ export function volumesRoot(env: Environment, node: ProbedNode): string | undefi
 }
 
 /** Returns whether Consul uses TLS, in which case the nodes need its CA certificate. */
-export function consulSpeaksTls(env: Environment): boolean {
+export function consulUsesTls(env: Environment): boolean {
   return env.consul.address.startsWith("https:");
 }
 
@@ -114,14 +114,14 @@ export function needsConsulFiles(env: Environment, node: ProbedNode): boolean {
   return !hasExistingConsul(env, node.name) || (onlySource && node.name === env.nodes[0].name);
 }
 
-export function endpointOf(url: string): Endpoint {
+export function parseEndpoint(url: string): Endpoint {
   const { hostname, port, protocol } = new URL(url);
   return { host: hostname, port: Number(port || (protocol === "https:" ? 443 : 80)) };
 }
 
 /** Returns the host and port of the image registry. */
 export function registryEndpoint(env: Environment): Endpoint {
-  return endpointOf(`https://${env.images.registry.host}`);
+  return parseEndpoint(`https://${env.images.registry.host}`);
 }
 
 /** Returns the TCP endpoints that a node must reach. Consul's gossip uses both TCP and UDP, and is tested over TCP. */
@@ -138,22 +138,22 @@ export function requiredEndpoints(
   if (node.role === "witness") return consul;
   return [
     ...consul,
-    ...(env.vault ? [{ endpoint: endpointOf(env.vault.address), purpose: "Vault" }] : []),
+    ...(env.vault ? [{ endpoint: parseEndpoint(env.vault.address), purpose: "Vault" }] : []),
     { endpoint: registryEndpoint(env), purpose: "the registry" },
   ];
 }
 
 /** A nonexistent name to query when the environment has only IP addresses. It shows only that a recursor responds. */
-export const UNREAL_NAME = "gvfx.invalid";
+export const NONEXISTENT_DNS_NAME = "gvfx.invalid";
 
 /** Returns a host name to test the recursors with: one that nodes must resolve anyway, for downloads or image pulls. */
 function resolvedName({ versions, images }: Environment): string {
   const hosts = [
-    endpointOf(versions.nomad.url).host,
-    endpointOf(versions.consul.url).host,
+    parseEndpoint(versions.nomad.url).host,
+    parseEndpoint(versions.consul.url).host,
     images.registry.host.replace(/:\d+$/, ""),
   ];
-  return hosts.find((host) => host.includes(".") && !/^[\d.]+$/.test(host)) ?? UNREAL_NAME;
+  return hosts.find((host) => host.includes(".") && !/^[\d.]+$/.test(host)) ?? NONEXISTENT_DNS_NAME;
 }
 
 /** Public host key files, in the order in which Terraform's SSH client (golang.org/x/crypto/ssh) prefers them. */
@@ -166,7 +166,7 @@ export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
   const installsConsul = !hasExistingConsul(env, node.name);
   const consulFiles = needsConsulFiles(env, node);
   const authorities = [
-    ...(consulFiles && consulSpeaksTls(env) ? [env.consul.caFile] : []),
+    ...(consulFiles && consulUsesTls(env) ? [env.consul.caFile] : []),
     ...(isApp && env.vault?.caFile ? [env.vault.caFile] : []),
   ];
   const registryFile = isApp && registry.credentials.delivery === "node-file" ? registry.credentials.path : undefined;

@@ -1,16 +1,16 @@
 /** Probes a node once over SSH. All of the node's checks share the resulting facts. */
 import type { ClockOffset } from "../../../systems/http";
-import { runScript, type ScriptRun, type SshTarget } from "../../../systems/ssh";
+import { runScript, type RunScriptOptions, type SshTarget } from "../../../systems/ssh";
 import type { NodeFacts } from "./facts";
 import { parseFacts } from "./parse-facts";
 import type { ProbePlan } from "./plan";
-import { CLOCK_QUESTION, probeScript } from "./script";
+import { CLOCK_PROMPT, probeScript } from "./script";
 
 /** Runs the probe script on a node, and returns its facts and clock offset. @throws SshFailure, UnreadableFacts */
 export async function probeNode(
   node: SshTarget,
   plan: ProbePlan,
-  options: Pick<ScriptRun, "signal" | "variables">,
+  options: Pick<RunScriptOptions, "signal" | "variables">,
 ): Promise<NodeFacts> {
   let askedAt = 0;
   let best: ClockOffset | undefined;
@@ -20,7 +20,7 @@ export async function probeNode(
     onStartupOutput: (text) => (startupOutput = text),
     onLine: (line, answer) => {
       const now = preciseNow();
-      if (line === CLOCK_QUESTION) {
+      if (line === CLOCK_PROMPT) {
         askedAt = now;
         answer("");
       } else if (line.startsWith("clock=") && askedAt > 0) {

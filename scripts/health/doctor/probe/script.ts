@@ -19,24 +19,24 @@ export const SYNC_SAMPLES = 100;
 /** Time limit for the write test. A disk that needs longer has already proven too slow. */
 const SYNC_LIMIT_SECONDS = 8;
 /** Timeout for a command that may hang. */
-const COMMAND_LIMIT_SECONDS = 8;
+const COMMAND_TIMEOUT_SECONDS = 8;
 /** Timeout for a network request whose packets may be dropped. */
-const REACH_LIMIT_SECONDS = 4;
+const NETWORK_TIMEOUT_SECONDS = 4;
 
 /** Marks the start of the script's output. */
-export const BEGIN = "@gvfx-probe";
+export const PROBE_BEGIN_MARKER = "@gvfx-probe";
 /** Marks the end of the script's output. */
-export const END = "@gvfx-probe-end";
+export const PROBE_END_MARKER = "@gvfx-probe-end";
 /**
  * The line that the script prints to start a clock round trip. It then reads a line and responds with its current time.
  */
-export const CLOCK_QUESTION = "@clock?";
+export const CLOCK_PROMPT = "@clock?";
 
-function list(name: string, lines: readonly string[]): string {
+function shellListFunction(name: string, lines: readonly string[]): string {
   return `${name}() {\n${lines.length === 0 ? "  :" : `  printf '%s\\n' ${lines.map(quoted).join(" ")}`}\n}`;
 }
 
-const words = ({ host, port }: Endpoint): string => `${host} ${port}`;
+const formatEndpoint = ({ host, port }: Endpoint): string => `${host} ${port}`;
 
 /** Returns the complete probe script for one node. */
 export function probeScript(plan: ProbePlan): string {
@@ -47,28 +47,28 @@ export function probeScript(plan: ProbePlan): string {
     registry_file: plan.registryFile ?? "",
     registry_host: plan.registryHost,
     credential_helper: plan.credentialHelper ?? "",
-    dns_question: dnsQuestion(plan.resolvedName),
+    dns_question: encodeDnsQuery(plan.resolvedName),
     address_by: plan.publicAddress?.by ? `--interface ${plan.publicAddress.by}` : "",
     docker_wanted: plan.docker ? "yes" : "",
     clock_samples: `${CLOCK_SAMPLES}`,
     sync_samples: `${SYNC_SAMPLES}`,
     sync_limit: `${SYNC_LIMIT_SECONDS}`,
-    limit: `${COMMAND_LIMIT_SECONDS}`,
-    reach_limit: `${REACH_LIMIT_SECONDS}`,
-    begin: BEGIN,
-    end: END,
-    clock_question: CLOCK_QUESTION,
+    limit: `${COMMAND_TIMEOUT_SECONDS}`,
+    reach_limit: `${NETWORK_TIMEOUT_SECONDS}`,
+    begin: PROBE_BEGIN_MARKER,
+    end: PROBE_END_MARKER,
+    clock_question: CLOCK_PROMPT,
   };
   return [
     ...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`),
-    list("disk_paths", plan.diskPaths),
-    list("sync_paths", plan.syncPaths),
-    list("files", plan.files),
-    list("certificates", plan.certificates),
-    list("tools", plan.tools),
-    list("endpoints", plan.endpoints.map(words)),
-    list("recursors", plan.recursors.map(words)),
-    list("address_urls", plan.publicAddress?.askedAt ?? []),
+    shellListFunction("disk_paths", plan.diskPaths),
+    shellListFunction("sync_paths", plan.syncPaths),
+    shellListFunction("files", plan.files),
+    shellListFunction("certificates", plan.certificates),
+    shellListFunction("tools", plan.tools),
+    shellListFunction("endpoints", plan.endpoints.map(formatEndpoint)),
+    shellListFunction("recursors", plan.recursors.map(formatEndpoint)),
+    shellListFunction("address_urls", plan.publicAddress?.askedAt ?? []),
     FOREIGN_AGENTS,
     DOCKER_CONFIG_PROBE,
     PROBE_BODY,
@@ -76,7 +76,7 @@ export function probeScript(plan: ProbePlan): string {
 }
 
 /** Encodes a DNS query for an A record (RFC 1035) as octal escapes for printf. The query id is "gv". */
-export function dnsQuestion(name: string): string {
+export function encodeDnsQuery(name: string): string {
   const labels = name.split(".").flatMap((label) => [label.length, ...Buffer.from(label, "ascii")]);
   const bytes = [0x67, 0x76, 0x01, 0x00, 0, 1, 0, 0, 0, 0, 0, 0, ...labels, 0, 0, 1, 0, 1];
   return bytes.map((byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");

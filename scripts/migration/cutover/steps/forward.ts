@@ -4,10 +4,10 @@ import { fail, inconclusive } from "../../../command/outcome";
 import { pollUntil } from "../../../command/poll";
 import type { CutoverSettings } from "../settings";
 import { markUnchanged, type Step, type StepContext } from "../step";
-import { BUDGET_TEXT } from "../watch-progress";
+import { FAILOVER_BUDGET_TEXT } from "../watch-progress";
 import type { CutoverWorld } from "../world";
 import { judgeHandover, judgeSingleWorker } from "./outcomes";
-import { checkTrading, watch } from "./watch";
+import { checkWorkerAndData, runWatch } from "./watch";
 
 type CutoverStep = Step<CutoverWorld>;
 type Context = StepContext<CutoverWorld>;
@@ -37,11 +37,11 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       async perform({ world, signal }) {
         const plans = new Map(await world.plans(signal));
         for (const stack of STACK_IDS) if (!plans.has(stack)) plans.set(stack, { problem: "not planned" });
-        const of = (wanted: "changes" | "problem") =>
+        const stacksWith = (wanted: "changes" | "problem") =>
           [...plans]
             .filter(([, plan]) => (typeof plan === "string" ? plan : "problem") === wanted)
             .map(([stack]) => stack);
-        const [pending, unknown] = [of("changes"), of("problem")];
+        const [pending, unknown] = [stacksWith("changes"), stacksWith("problem")];
         if (pending.length > 0)
           return fail(
             `pending changes in ${pending.join(", ")}`,
@@ -63,7 +63,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       normal: "the data-move gate passes, legacy uses the platform's CONVEX_URL, and the move's snapshot is intact",
       look: [commands.moveStatus],
       otherwise: [commands.move, "Restart any legacy process that has a different CONVEX_URL.", commands.run],
-      perform: (context) => dataMoved(context, settings),
+      perform: (context) => checkDataMoved(context, settings),
     },
     {
       id: "smoke",
@@ -131,7 +131,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       otherwise: [commands.rollBack],
       async perform(context) {
         await context.world.setSwitch("traffic", "nomad");
-        const outcome = await landOn(context, "nomad", settings);
+        const outcome = await checkTrafficReaches(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
               ...outcome,
@@ -157,7 +157,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         return pollUntil(
           () => world.sections("open", signal),
           ({ verdict }) => verdict === "pass",
-          { ms: SWITCHED_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock: world.clock, signal },
+          { ms: SWITCH_TIMEOUT_MS, everyMs: POLL_INTERVAL_MS, clock: world.clock, signal },
         );
       },
     },
@@ -166,7 +166,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: `no rollback trigger fails for ${settings.watch.toString()}`,
       proves: "the platform is stable under normal load, with legacy on standby",
-      normal: `the worker runs with fresh data (failover budget: ${BUDGET_TEXT}), every trigger passes, and the guardian writes regularly`,
+      normal: `the worker runs with fresh data (failover budget: ${FAILOVER_BUDGET_TEXT}), every trigger passes, and the guardian writes regularly`,
       look: [commands.status],
       otherwise: [
         `If a trigger failed: \`${commands.rollBack}\``,
@@ -175,7 +175,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         `If the guardian is outdated: \`${commands.deploy("cutover")}\``,
         commands.run,
       ],
-      perform: (context) => watch(context, settings),
+      perform: (context) => runWatch(context, settings),
     },
     {
       id: "retire-legacy",
@@ -188,13 +188,13 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       async perform(context) {
         // The final checks belong to this step, because a run that was killed here resumes without repeating the watch.
         await context.world.recordWatch("none");
-        const serving = await landOn(context, "nomad", settings);
-        const ready = serving.verdict === "pass" ? await checkTrading(context, settings) : serving;
+        const serving = await checkTrafficReaches(context, "nomad", settings);
+        const ready = serving.verdict === "pass" ? await checkWorkerAndData(context, settings) : serving;
         if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
         await context.world.recordWatch("pass");
         await context.world.legacy.stop("frontend");
         await context.world.legacy.stop("api");
-        const outcome = await landOn(context, "nomad", settings);
+        const outcome = await checkTrafficReaches(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
               ...outcome,
@@ -208,7 +208,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
   ];
 }
 
-async function dataMoved({ world }: Context, { commands }: CutoverSettings) {
+async function checkDataMoved({ world }: Context, { commands }: CutoverSettings) {
   const { verdict, snapshot } = await world.dataMove();
   if (verdict !== "pass")
     return fail(
@@ -233,7 +233,7 @@ async function dataMoved({ world }: Context, { commands }: CutoverSettings) {
       `the legacy host does not show which Convex ${hidden.join(", ")} uses`,
       "connect over SSH as the user that owns the processes",
     );
-  if (snapshot === undefined || !(await world.snapshotKept(snapshot)))
+  if (snapshot === undefined || !(await world.isSnapshotIntact(snapshot)))
     return fail(
       `the move's snapshot${snapshot === undefined ? "" : ` ${snapshot}`} is missing or corrupt, and a data rollback needs it`,
       `locate the move: ${commands.moveStatus}; or create a new snapshot: gvfx data export --from legacy`,
@@ -286,14 +286,14 @@ async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSe
  * Time allowed for a switch to take effect. Nomad first renders the changed Consul key into the gateway's file, and the
  * gateway applies it within two seconds (constructs/gateway/switches.ts). Both are slower on a busy node.
  */
-const SWITCHED_WITHIN_MS = 15_000;
-const LOOK_EVERY_MS = 500;
+const SWITCH_TIMEOUT_MS = 15_000;
+const POLL_INTERVAL_MS = 500;
 
 /**
  * Sends requests through the gateways until `side` serves all of them, for at most `SWITCH_TIMEOUT_MS`. Any failed
  * request fails the check immediately.
  */
-export async function landOn(
+export async function checkTrafficReaches(
   { world, signal }: Context,
   side: "legacy" | "nomad",
   { trafficRequests, commands }: CutoverSettings,
@@ -301,7 +301,7 @@ export async function landOn(
   const { requests, failed, bySide } = await pollUntil(
     () => world.traffic(trafficRequests, signal),
     (seen) => seen.failed > 0 || seen.bySide[side] === seen.requests,
-    { ms: SWITCHED_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock: world.clock, signal },
+    { ms: SWITCH_TIMEOUT_MS, everyMs: POLL_INTERVAL_MS, clock: world.clock, signal },
   );
   const facts = { requests, failed, landed: bySide[side] };
   if (failed > 0)
@@ -311,7 +311,7 @@ export async function landOn(
     return { verdict: "pass" as const, detail: `all ${requests} requests were served by ${side}`, facts };
   return {
     ...fail(
-      `${requests - bySide[side]} of ${requests} requests were not served by ${side}, ${SWITCHED_WITHIN_MS / 1_000} s after the switch`,
+      `${requests - bySide[side]} of ${requests} requests were not served by ${side}, ${SWITCH_TIMEOUT_MS / 1_000} s after the switch`,
       "a gateway has not applied the switch: check the job gvfx-gateway on both nodes",
     ),
     facts,

@@ -1,11 +1,11 @@
 /** Gate evaluations that several cutover steps share. */
 import { fail, inconclusive, type Outcome } from "../../../command/outcome";
-import type { GiveResult } from "../../../worker/give";
+import type { HandoverResult } from "../../../worker/handover";
 import type { CutoverSettings } from "../settings";
-import type { Workers } from "../world";
+import type { WorkerInventory } from "../world";
 
 /** Converts the result of a worker handover to a step outcome. */
-export function judgeHandover(result: GiveResult, { commands }: CutoverSettings): Outcome {
+export function judgeHandover(result: HandoverResult, { commands }: CutoverSettings): Outcome {
   switch (result.outcome) {
     case "given":
       return {
@@ -44,7 +44,7 @@ export function judgeHandover(result: GiveResult, { commands }: CutoverSettings)
 
 /** Passes only if exactly one worker runs, on `side`, and that side holds the lease. */
 export function judgeSingleWorker(
-  { seen, hidden }: Workers,
+  { seen, hidden }: WorkerInventory,
   side: "legacy" | "nomad",
   holder: string | undefined,
   { commands }: CutoverSettings,

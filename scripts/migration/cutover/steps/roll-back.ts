@@ -4,11 +4,11 @@
  * stopped.
  */
 import { fail, pass, type Outcome } from "../../../command/outcome";
-import { DATA_BACK } from "../planner";
+import { UNDO_DATA_MOVE_STEP } from "../planner";
 import type { CutoverSettings } from "../settings";
 import { markUnchanged, type Step } from "../step";
 import type { CutoverWorld } from "../world";
-import { landOn } from "./forward";
+import { checkTrafficReaches } from "./forward";
 import { judgeHandover, judgeSingleWorker } from "./outcomes";
 
 export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverWorld>[] {
@@ -93,18 +93,18 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         await world.recordWatch("none");
         await world.setSwitch("traffic", "legacy");
         await world.setSwitch("sections", "closed");
-        return landOn(context, "legacy", settings);
+        return checkTrafficReaches(context, "legacy", settings);
       },
     },
     {
-      id: DATA_BACK,
+      id: UNDO_DATA_MOVE_STEP,
       kind: "change",
       title: "the data move is undone (only with --data)",
       proves: "legacy writes to its own Convex again",
       normal: "writes since the move are exported to a file, then discarded",
       look: [commands.moveStatus],
       otherwise: [commands.rollBack],
-      perform: ({ world, signal, claim }) => world.dataBack(signal, claim),
+      perform: ({ world, signal, claim }) => world.undoDataMove(signal, claim),
     },
     {
       id: "legacy-serves",
@@ -115,7 +115,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       look: [commands.lease, commands.seeLegacyWorker],
       otherwise: [commands.rollBack],
       async perform(context) {
-        const landed = await landOn(context, "legacy", settings);
+        const landed = await checkTrafficReaches(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;
         const { world } = context;
         // A legacy worker may not use the lease, so a free lease passes too. Only another holder is a failure.

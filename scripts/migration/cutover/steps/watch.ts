@@ -3,20 +3,20 @@
  * directly.
  */
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { readGuardian } from "../guardian";
+import { computeGuardianStatus } from "../guardian";
 import type { CutoverSettings } from "../settings";
 import type { StepContext, StepOutcome } from "../step";
-import { BUDGET_TEXT, FAILOVER_BUDGET, measureWatch, type WatchProgress } from "../watch-progress";
+import { FAILOVER_BUDGET_TEXT, FAILOVER_BUDGET, measureWatch, type WatchProgress } from "../watch-progress";
 import type { CutoverWorld, GuardianStatus } from "../world";
 import { judgeSingleWorker } from "./outcomes";
 
 type Context = StepContext<CutoverWorld>;
 
 /** The guardian's longest check interval. Polling more often would find no new entries. */
-const RECHECK_MS = 10_000;
+const RECHECK_INTERVAL_MS = 10_000;
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
-export async function checkTrading({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
+export async function checkWorkerAndData({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
   // The data check takes 15 s, so it runs first and the worker check's result is current.
   const data = await world.freshData(signal);
   const worker = judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings);
@@ -24,7 +24,7 @@ export async function checkTrading({ world, signal }: Context, settings: Cutover
   return data.verdict === "pass" ? pass("Nomad's worker runs and its data is fresh") : data;
 }
 
-export async function watch(context: Context, settings: CutoverSettings): Promise<StepOutcome> {
+export async function runWatch(context: Context, settings: CutoverSettings): Promise<StepOutcome> {
   const { world, signal, fact, say } = context;
   const { commands, triggers, guardianSilentAfter: silentAfter } = settings;
   const since = fact("switch-traffic")?.switchedAt;
@@ -34,25 +34,25 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
   const began = world.clock.now().getTime();
   let pendingSince: number | undefined;
   let unconfirmedSince: number | undefined;
-  let said: string | undefined;
+  let lastPrinted: string | undefined;
   for (;;) {
     // Read far enough back to include a summary entry, which lists every trigger's verdict.
     const entries = await world.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
     const now = world.clock.now().getTime();
-    const guardian = readGuardian(entries, { now: new Date(now), silentAfter, triggers });
+    const guardian = computeGuardianStatus(entries, { now: new Date(now), silentAfter, triggers });
     const { wellSince } = guardian;
-    if (wellSince === undefined) return explainGuardian(guardian, settings);
+    if (wellSince === undefined) return unhealthyGuardianOutcome(guardian, settings);
     // A failed trigger or a silent guardian restarts the watch.
     const from = Math.max(Date.parse(since), Date.parse(wellSince));
     const progress = measureWatch(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
-    const stop = findStop(progress, { began, now, pendingSince }, settings);
+    const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
     if (stop) return stop;
 
     const left = settings.watch.milliseconds - progress.healthyMs;
     let waitingFor = progress.pending.map((text) => text.split(":")[0]).join(", ");
     if (left <= 0 && !waitingFor) {
-      const trading = await checkTrading(context, settings);
+      const trading = await checkWorkerAndData(context, settings);
       if (trading.verdict === "pass")
         return {
           ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}`),
@@ -66,16 +66,18 @@ export async function watch(context: Context, settings: CutoverSettings): Promis
     const restarted = progress.breach
       ? ` (restarted by the outage at ${new Date(progress.breach.at).toISOString()})`
       : "";
-    const line = `${timeLeft(left)} to go${restarted}; ${waitingFor ? `paused, waiting for ${waitingFor}` : "the guardian reports pass"}`;
-    if (line !== said) say((said = line));
+    const line = `${formatTimeLeft(left)} to go${restarted}; ${waitingFor ? `paused, waiting for ${waitingFor}` : "the guardian reports pass"}`;
+    if (line !== lastPrinted) say((lastPrinted = line));
     await world.clock.wait(
-      waitingFor ? RECHECK_MS : Math.min(settings.watchEvery.milliseconds, Math.max(left, RECHECK_MS)),
+      waitingFor
+        ? RECHECK_INTERVAL_MS
+        : Math.min(settings.watchPollInterval.milliseconds, Math.max(left, RECHECK_INTERVAL_MS)),
       signal,
     );
   }
 }
 
-function explainGuardian({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): Outcome {
+function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): Outcome {
   if (failing.length > 0)
     return fail(
       `the guardian reports a failing rollback trigger: ${failing.join("; ")}`,
@@ -88,10 +90,10 @@ function explainGuardian({ failing, silentFor }: GuardianStatus, { commands }: C
 }
 
 /** Returns the outcome that ends the watch early, or undefined if the watch can continue. */
-function findStop(
+function findStopOutcome(
   { breach, pending, outdatedGuardian }: WatchProgress,
   { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
-  { commands, triggersJudgedWithin }: CutoverSettings,
+  { commands, triggerVerdictTimeout: triggersJudgedWithin }: CutoverSettings,
 ): Outcome | undefined {
   if (outdatedGuardian)
     return inconclusive(
@@ -102,7 +104,7 @@ function findStop(
   // the operator's fix.
   if (breach && (breach.at >= began || (!breach.recovered && now - began > FAILOVER_BUDGET.milliseconds)))
     return (breach.verdict === "fail" ? fail : inconclusive)(
-      `no running worker with fresh data for more than the failover budget (${BUDGET_TEXT}): ${breach.reason}`,
+      `no running worker with fresh data for more than the failover budget (${FAILOVER_BUDGET_TEXT}): ${breach.reason}`,
       `find the cause: ${commands.why}; ${commands.lease}. The watch restarts from the worker's recovery`,
     );
   if (now - pendingSince > triggersJudgedWithin.milliseconds)
@@ -117,7 +119,7 @@ function findStop(
  * Formats the remaining time, rounded up to hours, then to 10 minutes, then to minutes, so that a two-day watch prints
  * about 60 lines.
  */
-function timeLeft(ms: number): string {
+function formatTimeLeft(ms: number): string {
   const minutes = Math.ceil(Math.max(0, ms) / 60_000);
   if (minutes > 120) return `${Math.ceil(minutes / 60)} h`;
   return `${minutes > 10 ? Math.ceil(minutes / 10) * 10 : minutes} min`;

@@ -1,5 +1,5 @@
 /** Converts a market data coverage report to a gate outcome. Performs no I/O. */
-import { listed } from "../../../health/acceptance/result";
+import { formatTruncatedList } from "../../../health/acceptance/result";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { CoverageReport } from "../../../data/backfill/report";
 
@@ -9,7 +9,7 @@ export function coverageOutcome(
 ): Outcome {
   if (verdict === "pass") return pass(`${pairs.length} pairs, every feed`);
   const bad = cells.filter((cell) => cell.verdict === verdict);
-  const detail = listed(bad.map(({ pair, feed, reasons }) => `${pair} ${feed}: ${reasons.join(", ")}`));
+  const detail = formatTruncatedList(bad.map(({ pair, feed, reasons }) => `${pair} ${feed}: ${reasons.join(", ")}`));
   return verdict === "fail"
     ? fail(
         `${bad.length} of ${cells.length} pairs and feeds lack data: ${detail}`,

@@ -3,17 +3,17 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fail, pass } from "../../../command/outcome";
 import { UserError } from "../../../command/errors";
-import { lastMove, type StoredMove } from "../../data-move/last-move";
+import { findLastMove, type StoredMove } from "../../data-move/stored-moves";
 import { undoMove, type MoveRunOptions } from "../../data-move/procedure";
 import { isMoveHalfDone, replayJournal } from "../../data-move/state";
-import { recordMove } from "../../data-move/record";
-import { writersElsewhere } from "../../data-move/steps/source";
-import type { Evidence } from "../../data-move/world";
-import type { CheckSnapshot } from "../../data-move/world/checked-snapshots";
+import { parseMoveId } from "../../data-move/evidence-record";
+import { findMisdirectedWriters } from "../../data-move/steps/safety-checks";
+import type { MoveEvidence } from "../../data-move/world";
+import type { SnapshotValidator } from "../../data-move/world/snapshot-validator";
 import { markUnchanged, type StepOutcome } from "../step";
 
 /** File name of the snapshot that `gvfx data move` writes to each move's folder. */
-const SNAPSHOT = "legacy.zip";
+const SNAPSHOT_FILE = "legacy.zip";
 
 export interface DataMoveStatus {
   readonly verdict: string | undefined;
@@ -27,22 +27,22 @@ export interface DataMoveStatus {
  * Returns the data move's verdict and snapshot path, given its evidence from Consul.
  * @param folder the local folder that stores data moves
  */
-export function readDataMove({ verdict, record }: Evidence, folder: string): DataMoveStatus {
-  const move = recordMove(record);
-  return { verdict, snapshot: move === undefined ? undefined : join(folder, move, SNAPSHOT) };
+export function toDataMoveStatus({ verdict, record }: MoveEvidence, folder: string): DataMoveStatus {
+  const move = parseMoveId(record);
+  return { verdict, snapshot: move === undefined ? undefined : join(folder, move, SNAPSHOT_FILE) };
 }
 
 /** Returns whether a snapshot file exists and passes validation. */
-export async function snapshotKept(path: string, check: CheckSnapshot): Promise<boolean> {
+export async function isSnapshotIntact(path: string, check: SnapshotValidator): Promise<boolean> {
   return existsSync(path) && (await check(path)).problems.length === 0;
 }
 
-export interface DataBackOptions {
+export interface UndoDataMoveOptions {
   /** The local folder that stores data moves. Used only in messages. */
   readonly folder: string;
-  readonly kept: readonly StoredMove[];
-  readonly evidence: () => Promise<Evidence>;
-  readonly mover: (move: StoredMove) => Promise<MoveRunOptions>;
+  readonly storedMoves: readonly StoredMove[];
+  readonly evidence: () => Promise<MoveEvidence>;
+  readonly openMove: (move: StoredMove) => Promise<MoveRunOptions>;
   /** Command lines for the operator to inspect the move and to undo it. */
   readonly commands: { readonly status: string; readonly undo: string };
 }
@@ -51,14 +51,20 @@ export interface DataBackOptions {
  * Undoes the data move that switched legacy to the platform's Convex, like `gvfx data move undo --give-up-new-writes`.
  * Legacy returns to its own data, and writes since the move are saved to a file.
  */
-export async function dataBack({ folder, kept, evidence, mover, commands }: DataBackOptions): Promise<StepOutcome> {
+export async function undoDataMove({
+  folder,
+  storedMoves: kept,
+  evidence,
+  openMove: mover,
+  commands,
+}: UndoDataMoveOptions): Promise<StepOutcome> {
   const { verdict, record } = await evidence();
-  const went = verdict === "pass" ? recordMove(record) : undefined;
-  const last = went === undefined ? lastMove(kept) : kept.find(({ id }) => id === went);
-  if (went !== undefined && !last)
+  const recordedMoveId = verdict === "pass" ? parseMoveId(record) : undefined;
+  const last = recordedMoveId === undefined ? findLastMove(kept) : kept.find(({ id }) => id === recordedMoveId);
+  if (recordedMoveId !== undefined && !last)
     return markUnchanged(
       fail(
-        `the data move ${went} ran on another machine: it is not in ${folder}`,
+        `the data move ${recordedMoveId} ran on another machine: it is not in ${folder}`,
         "roll back on the machine that has the move's folder, or copy that folder here",
       ),
     );
@@ -79,8 +85,8 @@ export async function dataBack({ folder, kept, evidence, mover, commands }: Data
     const refused = fail(error.message, commands.undo);
     return isMoveHalfDone(journal.entries()) ? refused : markUnchanged(refused);
   }
-  const elsewhere = await writersElsewhere(options);
-  if (elsewhere.length > 0) return fail(elsewhere.join("; "), commands.undo);
+  const writerProblems = await findMisdirectedWriters(options);
+  if (writerProblems.length > 0) return fail(writerProblems.join("; "), commands.undo);
   return pass(
     isUndone
       ? `the data move ${id} is undone, and legacy writes to its own Convex`

@@ -1,10 +1,10 @@
 /** Determines the exchange hosts that a worker connects to, and the public address that it connects from. */
 import { quoted } from "../../../../contracts/shell";
-import { mostReportedAddress } from "../../../systems/address-services";
+import { mostReportedAddress } from "../../../systems/public-address";
 import type { WorkerMachine } from "./machines";
 
 /** The app's default exchange URLs (backend/src/integrations/bingx: client.ts and ws.ts). */
-const BINGX = {
+const DEFAULT_BINGX_URLS = {
   BINGX_BASE_URL: "https://open-api.bingx.com",
   BINGX_WS_URL: "wss://open-api-swap.bingx.com/swap-market",
 } as const;
@@ -14,17 +14,21 @@ const BINGX = {
  * @param tuning the worker's settings, which may override the default URLs
  */
 export function exchangeHosts(tuning: Readonly<Record<string, string | undefined>>): string[] {
-  return [...new Set(Object.entries(BINGX).map(([key, own]) => new URL(tuning[key] ?? own).hostname))];
+  return [
+    ...new Set(
+      Object.entries(DEFAULT_BINGX_URLS).map(([key, defaultUrl]) => new URL(tuning[key] ?? defaultUrl).hostname),
+    ),
+  ];
 }
 
 /**
  * Returns a machine's public IPv4 address, or undefined if no service reports one.
  * @param askedAt URLs of services that return the caller's address
  */
-export async function publicAddress(
+export async function lookUpPublicAddress(
   askedAt: readonly string[],
   run: WorkerMachine["run"],
 ): Promise<string | undefined> {
-  const ask = `for url in ${askedAt.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
-  return mostReportedAddress(await run(ask));
+  const script = `for url in ${askedAt.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
+  return mostReportedAddress(await run(script));
 }

@@ -1,18 +1,18 @@
 /** Reads the guardian's ledger entries from Nomad variables. */
 import { GUARDIAN_LEDGER } from "../../../../contracts/variables";
 import type { NomadVariables } from "../../../systems/nomad/variables";
-import { guardianEntry, type GuardianEntry } from "../guardian";
+import { parseGuardianEntry, type GuardianEntry } from "../guardian";
 
 /** Formats a time as the prefix that runtime/guardian/ledger.ts gives to entry names, such as 20260101T120000000Z. */
-const nameOf = (time: Date): string => time.toISOString().replace(/[-:.]/g, "");
+const entryNamePrefix = (time: Date): string => time.toISOString().replace(/[-:.]/g, "");
 
 /**
  * Reads the guardian's entries from `since` onwards, and the last earlier entry, which gives the state at that time.
  */
-export async function guardianEntries(variables: NomadVariables, since: Date): Promise<GuardianEntry[]> {
+export async function readGuardianEntries(variables: NomadVariables, since: Date): Promise<GuardianEntry[]> {
   const paths = await variables.list(GUARDIAN_LEDGER);
   const name = (path: string): string => path.slice(GUARDIAN_LEDGER.length + 1);
-  const first = paths.findIndex((path) => name(path) >= nameOf(since));
+  const first = paths.findIndex((path) => name(path) >= entryNamePrefix(since));
   const wanted = paths.slice(Math.max(0, (first === -1 ? paths.length : first) - 1));
-  return (await variables.readAll(wanted)).flatMap((items) => guardianEntry(items) ?? []);
+  return (await variables.readAll(wanted)).flatMap((items) => parseGuardianEntry(items) ?? []);
 }

@@ -1,6 +1,6 @@
 /** Finds running workers on all machines that can host one. */
-import type { WorkerProcess, Workers } from "../world";
-import { parseWriters, writersScript } from "./writers";
+import type { WorkerProcess, WorkerInventory } from "../world";
+import { parseWorkerList, workerListScript } from "./worker-list";
 
 export interface WorkerMachine {
   /** The machine's name, used in messages. */
@@ -12,7 +12,7 @@ export interface WorkerMachine {
   run(script: string): Promise<readonly string[]>;
 }
 
-export interface MachinesOptions {
+export interface FindWorkersOptions {
   readonly machines: readonly WorkerMachine[];
   /** The exchange's host names or IPv4 addresses. */
   readonly exchange: readonly string[];
@@ -22,19 +22,19 @@ export interface MachinesOptions {
  * Lists the workers on all machines. A machine that cannot be inspected is reported, and does not prevent inspecting
  * the others.
  */
-export async function findWorkers({ machines, exchange }: MachinesOptions): Promise<Workers> {
-  const script = writersScript(exchange);
-  const looks = await Promise.all(
+export async function findWorkers({ machines, exchange }: FindWorkersOptions): Promise<WorkerInventory> {
+  const script = workerListScript(exchange);
+  const results = await Promise.all(
     machines.map(async ({ name, run }): Promise<readonly WorkerProcess[] | string> => {
       try {
-        return parseWriters(await run(script), name);
+        return parseWorkerList(await run(script), name);
       } catch (error) {
         return `${name} (${error instanceof Error ? error.message : String(error)})`;
       }
     }),
   );
   return {
-    seen: looks.flatMap((look) => (typeof look === "string" ? [] : look)),
-    hidden: looks.filter((look) => typeof look === "string"),
+    seen: results.flatMap((result) => (typeof result === "string" ? [] : result)),
+    hidden: results.filter((result) => typeof result === "string"),
   };
 }

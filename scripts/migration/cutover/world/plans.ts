@@ -4,9 +4,9 @@ import { synthesizeInChild } from "../../../systems/terraform/synth-process";
 import type { StackId, Terraform } from "../../../systems/terraform/terraform";
 import type { CutoverWorld } from "../world";
 
-type Plans = Awaited<ReturnType<CutoverWorld["plans"]>>;
+type StackPlanResults = Awaited<ReturnType<CutoverWorld["plans"]>>;
 
-export interface PlanOptions {
+export interface CheckPlansOptions {
   /** Stack ids, in dependency order. */
   readonly stacks: readonly string[];
   /**
@@ -18,29 +18,29 @@ export interface PlanOptions {
 }
 
 /** Plans every stack, continuing after a failure, so that all pending changes are reported together. */
-export async function checkPlans({ stacks, hasChanges, signal }: PlanOptions): Promise<Plans> {
+export async function checkPlans({ stacks, hasChanges, signal }: CheckPlansOptions): Promise<StackPlanResults> {
   const plans = new Map<string, "empty" | "changes" | { readonly problem: string }>();
   for (const stack of stacks) {
     signal.throwIfAborted();
     try {
       plans.set(stack, (await hasChanges(stack)) ? "changes" : "empty");
     } catch (error) {
-      plans.set(stack, { problem: reason(error) });
+      plans.set(stack, { problem: terraformErrorMessage(error) });
     }
   }
   return plans;
 }
 
 /** Extracts the "Error:" line from a failed Terraform run, falling back to its last line of output. */
-function reason(error: unknown): string {
+function terraformErrorMessage(error: unknown): string {
   if (!(error instanceof RunFailed)) return error instanceof Error ? error.message : String(error);
-  const said = error.transcript
+  const lines = error.transcript
     .split("\n")
     .map((line) => line.replace(/^[╷│╵\s]+/, "").trim())
     .filter(Boolean);
   return (
-    said.find((line) => line.startsWith("Error: "))?.slice("Error: ".length) ??
-    said.at(-1) ??
+    lines.find((line) => line.startsWith("Error: "))?.slice("Error: ".length) ??
+    lines.at(-1) ??
     `terraform exited with ${error.status}`
   );
 }
@@ -49,7 +49,10 @@ function reason(error: unknown): string {
  * Returns a function that plans a stack with Terraform, as a deploy would. It synthesizes once beforehand, so that the
  * plans reflect the current checkout.
  */
-export function changesByTerraform(name: string, terraform: Pick<Terraform, "hasChanges">): PlanOptions["hasChanges"] {
+export function createChangeDetector(
+  name: string,
+  terraform: Pick<Terraform, "hasChanges">,
+): CheckPlansOptions["hasChanges"] {
   let synthesized: Promise<void> | undefined;
   return async (stack) => {
     await (synthesized ??= synthesizeInChild(name));

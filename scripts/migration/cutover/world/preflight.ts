@@ -4,10 +4,10 @@
  */
 import type { NomadApi } from "../../../systems/nomad/api";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import type { Checked } from "../../../health/acceptance/result";
+import type { CheckResult } from "../../../health/acceptance/result";
 import type { SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
-import type { Legacy, Workers } from "../world";
+import type { LegacyProcesses, WorkerInventory } from "../world";
 import type { ClientNode } from "../../../systems/nomad/schemas";
 
 export interface PreflightOptions {
@@ -15,10 +15,10 @@ export interface PreflightOptions {
   /** Expected number of Nomad servers. */
   readonly servers: number;
   readonly appNodes: readonly string[];
-  readonly legacy: Pick<Legacy, "worker"> & { checkReadiness(): Promise<readonly string[]> };
+  readonly legacy: Pick<LegacyProcesses, "worker"> & { checkReadiness(): Promise<readonly string[]> };
   /** Differences between legacy's settings and the platform's that the operator has not accepted. */
   readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
-  readonly workers: () => Promise<Workers>;
+  readonly workers: () => Promise<WorkerInventory>;
   /** Returns the Consul keys that a cutover or rollback sets but the token may not write. */
   readonly unwritableKeys: () => Promise<readonly string[]>;
   /**
@@ -35,7 +35,7 @@ export interface PreflightOptions {
   readonly seeLegacy: string;
 }
 
-export async function preflightChecks({
+export async function runPreflightChecks({
   nomad,
   servers,
   appNodes,
@@ -46,27 +46,30 @@ export async function preflightChecks({
   requireNoForeignApp,
   egress,
   seeLegacy,
-}: PreflightOptions): Promise<Checked[]> {
-  const judged = async (judge: () => Promise<Outcome>, mend: string): Promise<Outcome> =>
-    judge().catch((error: unknown) => inconclusive((error as Error).message, mend));
+}: PreflightOptions): Promise<CheckResult[]> {
+  const judgeOrInconclusive = async (judge: () => Promise<Outcome>, fix: string): Promise<Outcome> =>
+    judge().catch((error: unknown) => inconclusive((error as Error).message, fix));
   return [
     {
       id: "nomad-quorum",
       title: "Nomad: quorum",
-      outcome: await judged(
-        async () => quorum(await nomad.leader(), await nomad.peers(), servers),
+      outcome: await judgeOrInconclusive(
+        async () => judgeQuorum(await nomad.leader(), await nomad.peers(), servers),
         "see docs/runbooks/quorum-loss.md",
       ),
     },
     {
       id: "nomad-nodes",
       title: "Nomad: both app nodes are ready",
-      outcome: await judged(async () => nodes(await nomad.nodes(), appNodes), "see docs/runbooks/node-loss.md"),
+      outcome: await judgeOrInconclusive(
+        async () => judgeAppNodes(await nomad.nodes(), appNodes),
+        "see docs/runbooks/node-loss.md",
+      ),
     },
     {
       id: "legacy",
       title: "legacy: its host is reachable",
-      outcome: await judged(async () => {
+      outcome: await judgeOrInconclusive(async () => {
         const { running, strangers } = await legacy.worker();
         return pass(`${running ?? "no worker runs"}${strangers.length > 0 ? `; also ${strangers.join(", ")}` : ""}`);
       }, `see: ${seeLegacy}`),
@@ -74,7 +77,7 @@ export async function preflightChecks({
     {
       id: "legacy-commands",
       title: "legacy: its processes can be stopped and started again",
-      outcome: await judged(async () => {
+      outcome: await judgeOrInconclusive(async () => {
         const problems = await legacy.checkReadiness();
         return problems.length === 0
           ? pass("the login shell finds the programs of legacy.commands")
@@ -84,7 +87,7 @@ export async function preflightChecks({
     {
       id: "legacy-settings",
       title: "legacy: the platform has the settings of its env files",
-      outcome: await judged(
+      outcome: await judgeOrInconclusive(
         async () => judgeSettings(await settingDifferences()),
         "check that dataMove.envFiles names legacy's env files, and that the SSH user can read them",
       ),
@@ -92,12 +95,12 @@ export async function preflightChecks({
     {
       id: "worker-inspection",
       title: "every machine shows its workers and their connections",
-      outcome: await judged(async () => judgeInspection(await workers()), `see: ${seeLegacy}`),
+      outcome: await judgeOrInconclusive(async () => judgeWorkerVisibility(await workers()), `see: ${seeLegacy}`),
     },
     {
       id: "consul-rights",
       title: "Consul: the token may set the switches",
-      outcome: await judged(async () => {
+      outcome: await judgeOrInconclusive(async () => {
         const keys = await unwritableKeys();
         return keys.length === 0
           ? pass("worker owner, traffic, sections and evidence")
@@ -109,7 +112,7 @@ export async function preflightChecks({
           {
             id: "foreign-app",
             title: "Nomad: the app does not run as foreign jobs",
-            outcome: await judged(
+            outcome: await judgeOrInconclusive(
               () => requireNoForeignApp().then(() => pass("no such job")),
               "see: nomad job status -namespace '*'",
             ),
@@ -121,7 +124,10 @@ export async function preflightChecks({
           {
             id: "legacy-address",
             title: "legacy: the exchange's addresses",
-            outcome: await judged(async () => known(egress.addresses, await egress.legacy()), `see: ${seeLegacy}`),
+            outcome: await judgeOrInconclusive(
+              async () => judgeLegacyAddress(egress.addresses, await egress.legacy()),
+              `see: ${seeLegacy}`,
+            ),
           },
         ]
       : []),
@@ -141,13 +147,15 @@ function judgeSettings(differences: readonly SettingDifference[]): Outcome {
  * Checks that workers and their exchange connections are visible on every machine. The single-worker gate needs this,
  * but runs only after the legacy worker has been stopped.
  */
-function judgeInspection({ seen, hidden }: Workers): Outcome {
-  const blind = seen.filter(({ exchangeSockets }) => exchangeSockets === undefined).map(({ where }) => where);
+function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): Outcome {
+  const withoutSocketCount = seen
+    .filter(({ exchangeSockets }) => exchangeSockets === undefined)
+    .map(({ where }) => where);
   if (hidden.length > 0)
     return inconclusive(`not every machine could be inspected: ${hidden.join("; ")}`, "fix SSH access to it");
-  if (blind.length > 0)
+  if (withoutSocketCount.length > 0)
     return inconclusive(
-      `the connections of the worker cannot be seen: ${blind.join("; ")}`,
+      `the connections of the worker cannot be seen: ${withoutSocketCount.join("; ")}`,
       "make that machine resolve the exchange's names; on macOS, make `lsof -i` work in an SSH session",
     );
   return pass(seen.map(({ where }) => where).join("; ") || "no worker runs");
@@ -157,7 +165,7 @@ function judgeInspection({ seen, hidden }: Workers): Outcome {
  * Checks that `egress.addresses` includes legacy's public address. Legacy is trading, so a list without its address
  * cannot match the exchange's allowlist.
  */
-function known(addresses: readonly string[], legacy: string | undefined): Outcome {
+function judgeLegacyAddress(addresses: readonly string[], legacy: string | undefined): Outcome {
   if (!legacy)
     return inconclusive("legacy's public address is not known", "compare egress.addresses with the exchange");
   return addresses.includes(legacy)
@@ -168,7 +176,7 @@ function known(addresses: readonly string[], legacy: string | undefined): Outcom
       );
 }
 
-function quorum(leader: string, peers: readonly string[], servers: number): Outcome {
+function judgeQuorum(leader: string, peers: readonly string[], servers: number): Outcome {
   if (leader === "") return fail("there is no leader", "see docs/runbooks/quorum-loss.md");
   return peers.length >= servers
     ? pass(`${peers.length} servers, leader ${leader}`)
@@ -178,7 +186,7 @@ function quorum(leader: string, peers: readonly string[], servers: number): Outc
       );
 }
 
-function nodes(all: readonly ClientNode[], wanted: readonly string[]): Outcome {
+function judgeAppNodes(all: readonly ClientNode[], wanted: readonly string[]): Outcome {
   const problems = wanted.flatMap((name) => {
     const node = all.find(({ Name }) => Name === name);
     if (!node) return [`${name} is not registered`];

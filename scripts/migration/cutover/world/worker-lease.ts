@@ -1,19 +1,20 @@
 /** Implements the cutover's `WorkerLease` with the functions behind `gvfx lease`. */
 import { Interrupted } from "../../../command/errors";
-import { assessLease, type Commands } from "../../../worker/assess";
-import { giveWorker } from "../../../worker/give";
+import { assessLease, type LeaseCommandHints } from "../../../worker/assess";
+import { handOverWorker } from "../../../worker/handover";
 import { readLease } from "../../../worker/read-lease";
 import type { LeaseSources } from "../../../worker/sources";
-import { takeWorker } from "../../../worker/take";
+import { revokeWorkerOwnership } from "../../../worker/revoke-ownership";
 import type { WorkerLease } from "../world";
 
-export function workerLease(sources: LeaseSources, commands: Commands): WorkerLease {
+export function createWorkerLease(sources: LeaseSources, commands: LeaseCommandHints): WorkerLease {
   return {
     async holder() {
       const { holder } = assessLease(await readLease(sources), commands);
       return holder && (holder.side ?? "other");
     },
-    give: (to, { legacyWorkerStopped }, signal) => giveWorker(sources, to, { commands, legacyWorkerStopped, signal }),
+    give: (to, { legacyWorkerStopped }, signal) =>
+      handOverWorker(sources, to, { commands, legacyWorkerStopped, signal }),
     async assign(to) {
       const { owner } = await sources.readKeys();
       if (!owner)
@@ -26,7 +27,7 @@ export function workerLease(sources: LeaseSources, commands: Commands): WorkerLe
         );
     },
     async giveToNobody(signal) {
-      const result = await takeWorker(sources, { signal });
+      const result = await revokeWorkerOwnership(sources, { signal });
       switch (result.outcome) {
         case "taken":
           return;

@@ -4,35 +4,42 @@
  */
 import { formatSwitchReason, parseSwitchReason } from "../../../../runtime/guardian/halt-record";
 import { pollUntil } from "../../../command/poll";
-import { RL_OPS_KEY, TIMESCALE_SWITCHES, effectiveValues } from "../../../systems/legacy/variables";
+import { TRADING_STORE_VARIABLE, TIMESCALE_SWITCHES, readEffectiveEnvValues } from "../../../systems/legacy/variables";
 import { UserError } from "../../../command/errors";
-import { refusal, type Step, type StepContext } from "../step";
-import { asPreflightSaw, filesElsewhere, requireRunning, startWriters, switchesOn, writersElsewhere } from "./source";
-import type { World } from "../world";
+import { refusalError, type Step, type StepContext } from "../step";
+import {
+  requireUnchangedSincePreflight,
+  findMisdirectedEnvFiles,
+  requireRunning,
+  startWriters,
+  findEnabledTimescaleFlags,
+  findMisdirectedWriters,
+} from "./safety-checks";
+import type { MoveWorld } from "../world";
 import { TradingImpossible, type KillSwitch } from "../../../systems/app/trading";
-import { WRITERS } from "../../../systems/legacy/types";
+import { WRITER_PROCESSES } from "../../../systems/legacy/types";
 
 /** Poll interval for open orders. A market order settles within seconds. */
-const ASK_ORDERS_EVERY_MS = 5_000;
+const ORDER_POLL_INTERVAL_MS = 5_000;
 /**
  * How long to wait before checking that stopped processes stay stopped. A supervisor restarts a process within a second
  * or two.
  */
-const COMES_BACK_WITHIN_MS = 3_000;
-const COMES_BACK =
+const SUPERVISOR_RESTART_WAIT_MS = 3_000;
+const SUPERVISOR_RESTART_HINT =
   "a supervisor or a cron job restarts it. Fix: disable that, or configure a stop command (legacy.commands.stopWorker, stopApi)";
 /**
  * Timeout for the legacy API to become healthy. It normally listens within two seconds, but takes longer on a busy
  * host.
  */
-const HEALTHY_WITHIN_MS = 60_000;
-const LOOK_EVERY_MS = 1_000;
+const API_HEALTH_TIMEOUT_MS = 60_000;
+const HEALTH_POLL_INTERVAL_MS = 1_000;
 
 /**
  * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
  * switch already enabled.
  */
-export const noteTrading: Step<"note-trading"> = {
+export const recordKillSwitchStep: Step<"note-trading"> = {
   id: "note-trading",
   title: "Record the kill switch's state",
   phase: "freeze",
@@ -43,12 +50,13 @@ export const noteTrading: Step<"note-trading"> = {
       return { agents, killSwitch, impossible: null };
     } catch (error) {
       if (!(error instanceof TradingImpossible)) throw error;
-      if (!options.appCannotTrade) throw refusal([unreadable(error)]);
+      if (!options.appCannotTrade) throw refusalError([describeUnreadableKillSwitch(error)]);
       const [values, host] = await Promise.all([
-        effectiveValues(world.host, settings, TIMESCALE_SWITCHES),
+        readEffectiveEnvValues(world.host, settings, TIMESCALE_SWITCHES),
         world.host.inspect(),
       ]);
-      if (switchesOn(values, host).some(({ key }) => key === RL_OPS_KEY)) throw refusal([tradesAllTheSame]);
+      if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === TRADING_STORE_VARIABLE))
+        throw refusalError([APP_CAN_TRADE_PROBLEM]);
       say(`there is no kill switch to enable: ${error.message}`);
       return { agents: [], killSwitch: null, impossible: error.message };
     }
@@ -56,15 +64,15 @@ export const noteTrading: Step<"note-trading"> = {
 };
 
 /** Error message for when `--app-cannot-trade` contradicts the legacy host's settings. */
-export const tradesAllTheSame =
-  `--app-cannot-trade states that this app keeps no agents, but ${RL_OPS_KEY} is on at the legacy host, ` +
+export const APP_CAN_TRADE_PROBLEM =
+  `--app-cannot-trade states that this app keeps no agents, but ${TRADING_STORE_VARIABLE} is on at the legacy host, ` +
   `in an env file or in the environment of a running process. ` +
   `Such an app keeps agents, and would keep trading during the move. ` +
   `Fix: omit the option and repair the API's store (see backend-api.log there). ` +
-  `If the app should not trade, switch ${RL_OPS_KEY} off and restart worker and API`;
+  `If the app should not trade, switch ${TRADING_STORE_VARIABLE} off and restart worker and API`;
 
 /** Returns the error message, with its fix, for a kill switch that cannot be read. */
-export function unreadable({ message }: TradingImpossible): string {
+export function describeUnreadableKillSwitch({ message }: TradingImpossible): string {
   return (
     `the app's kill switch cannot be read (${message}), so trading cannot be halted. ` +
     `Fix: check backend-api.log on the legacy host, and repair the API's store. ` +
@@ -72,7 +80,7 @@ export function unreadable({ message }: TradingImpossible): string {
   );
 }
 
-export const haltTrading: Step<"halt-trading"> = {
+export const haltTradingStep: Step<"halt-trading"> = {
   id: "halt-trading",
   title: "Enable every agent's kill switch",
   phase: "freeze",
@@ -81,7 +89,7 @@ export const haltTrading: Step<"halt-trading"> = {
     if (!killSwitch) return {};
     const now = await api.killSwitch();
     // If `gvfx trading halt` enabled the switch, keep its reason throughout the move.
-    const reason = now.enabled && parseSwitchReason(now.reason) ? now.reason : reasonOf(move);
+    const reason = now.enabled && parseSwitchReason(now.reason) ? now.reason : moveHaltReason(move);
     for (const agent of agents) await api.setKillSwitch(agent, { enabled: true, reason });
     if (!(await api.killSwitch()).enabled)
       throw new Error(
@@ -89,32 +97,39 @@ export const haltTrading: Step<"halt-trading"> = {
       );
     return {};
   },
-  undo: (context) => killSwitchAsItWas(context),
+  undo: (context) => restoreKillSwitch(context),
 };
 
 /** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
-const reasonOf = (move: string): string => `data move ${move}`;
+const moveHaltReason = (move: string): string => `data move ${move}`;
 
 /**
  * Restores the kill switch to its state before the move. Reverts only the move's own halt: a switch that an operator
  * has enabled since stays on.
  */
-export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopSince }: StepContext): Promise<void> {
+export async function restoreKillSwitch({
+  world,
+  optionalFact: maybe,
+  signal,
+  move,
+  say,
+  emergencyStop: stopSince,
+}: StepContext): Promise<void> {
   const noted = maybe("note-trading");
   if (!noted?.killSwitch) return;
   // An emergency stop after the thaw was stored only in the platform's Convex, so it must be reapplied to legacy's.
   const emergency = stopSince();
-  await untilHealthy(world, signal);
+  await waitForHealthyApi(world, signal);
   const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
   // A `gvfx trading halt` issued during the move exists only in Consul, so apply it now. A switch that was enabled
   // earlier for another reason is restored below.
-  if (halt && (!now.enabled || (now.reason === reasonOf(move) && !noted.killSwitch.enabled && !emergency))) {
+  if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled && !emergency))) {
     for (const agent of noted.agents)
       await world.api.setKillSwitch(agent, { enabled: true, reason: formatSwitchReason(halt) });
     say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
     return;
   }
-  if (now.enabled && now.reason !== reasonOf(move)) {
+  if (now.enabled && now.reason !== moveHaltReason(move)) {
     if (!noted.killSwitch.enabled || now.reason !== noted.killSwitch.reason)
       say(
         `the kill switch is on for another reason (${now.reason ?? "none is given"}), and was left on. An operator has halted trading since the move did, and has to switch it off`,
@@ -134,7 +149,7 @@ export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopS
     );
   for (const agent of noted.agents) await world.api.setKillSwitch(agent, emergency ?? noted.killSwitch);
   const stored = await world.api.killSwitch();
-  if (stored.enabled && stored.reason === reasonOf(move))
+  if (stored.enabled && stored.reason === moveHaltReason(move))
     throw new Error(
       "trading is still halted by this move: the API did not store the kill switch. Fix: check backend-api.log on the legacy host",
     );
@@ -147,10 +162,10 @@ export async function killSwitchAsItWas({ world, maybe, signal, move, say, stopS
  * @returns an operator's emergency stop, which must stay enabled after the undo
  * @throws UserError if orders stay open, or the API fails to halt trading
  */
-export async function haltAgain(context: StepContext, byHand: boolean): Promise<KillSwitch | undefined> {
+export async function haltTradingForUndo(context: StepContext, byHand: boolean): Promise<KillSwitch | undefined> {
   const {
     world: { api },
-    maybe,
+    optionalFact: maybe,
     settings,
     say,
     signal,
@@ -162,7 +177,7 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
     await api.healthy();
     reachedApi = true;
     if (noted?.impossible != null) say(`there is no kill switch to enable: ${noted.impossible}`);
-    else emergency = await throwAgain(context);
+    else emergency = await reenableKillSwitch(context);
     await settleOrders(context, `resume the undo: ${settings.commands.undo}`);
     return emergency;
   } catch (error) {
@@ -183,26 +198,30 @@ export async function haltAgain(context: StepContext, byHand: boolean): Promise<
       `${why}\n  Nothing was stopped yet: legacy's own Convex has no record of orders since the thaw. ` +
       `Fix: resolve that (see backend-api.log on the legacy host), and retry; ` +
       `or halt trading and settle or cancel every open order at the exchange manually, then run: ` +
-      `${settings.commands.undo} ${HALTED_BY_HAND}`;
+      `${settings.commands.undo} ${HALTED_BY_HAND_FLAG}`;
     throw new UserError(problem, { problems: [problem], unchanged: !reachedApi });
   }
 }
 
 /** The flag with which an operator confirms that trading was halted manually and no order is open. */
-export const HALTED_BY_HAND = "--trading-halted-by-hand";
+export const HALTED_BY_HAND_FLAG = "--trading-halted-by-hand";
 
-async function throwAgain({ world: { api }, maybe, move }: StepContext): Promise<KillSwitch | undefined> {
+async function reenableKillSwitch({
+  world: { api },
+  optionalFact: maybe,
+  move,
+}: StepContext): Promise<KillSwitch | undefined> {
   const [agents, now] = await Promise.all([api.agents(), api.killSwitch()]);
   // Keep an existing reason: it distinguishes an operator's emergency stop from the move's own halt.
-  const emergency = now.enabled && now.reason !== reasonOf(move) ? now : undefined;
+  const emergency = now.enabled && now.reason !== moveHaltReason(move) ? now : undefined;
   for (const agent of new Set([...(maybe("note-trading")?.agents ?? []), ...agents]))
-    await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: reasonOf(move) });
+    await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: moveHaltReason(move) });
   if (!(await api.killSwitch()).enabled)
     throw new Error("the API accepted the kill switch, but its stored configuration shows that it is off");
   return emergency;
 }
 
-export const orders: Step<"orders"> = {
+export const settleOrdersStep: Step<"orders"> = {
   id: "orders",
   title: "Reconcile open orders with the exchange",
   phase: "freeze",
@@ -223,16 +242,16 @@ async function settleOrders({ world, settings, say, signal }: StepContext, next:
     most = Math.max(most, checked);
     if (checked === 0) return most;
     if (world.clock.now().getTime() >= until)
-      throw refusal([await openOrders(world, checked, errors, settings.ordersWithin.toString(), next)]);
+      throw refusalError([await describeOpenOrders(world, checked, errors, settings.ordersWithin.toString(), next)]);
     say(
       `${checked} order${checked === 1 ? " is" : "s are"} not settled yet${errors > 0 ? ` (${errors} could not be queried at the exchange)` : ""}`,
     );
-    await world.clock.wait(ASK_ORDERS_EVERY_MS, signal);
+    await world.clock.wait(ORDER_POLL_INTERVAL_MS, signal);
   }
 }
 
-async function openOrders(
-  { api }: World,
+async function describeOpenOrders(
+  { api }: MoveWorld,
   checked: number,
   errors: number,
   waited: string,
@@ -245,26 +264,26 @@ async function openOrders(
   return `${checked} order${checked === 1 ? " is" : "s are"} still open after ${waited}${errors > 0 ? `, ${errors} of which could not be queried at the exchange` : ""}: the other Convex would miss the outcome. Trading is halted; no process was stopped. Fix: settle or cancel them (POST /trades/<id>/cancel, or at the exchange) and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`;
 }
 
-export const stop: Step<"stop"> = {
+export const stopWritersStep: Step<"stop"> = {
   id: "stop",
   title: "Stop the legacy worker and API",
   phase: "freeze",
   async run(context) {
     const { world, signal } = context;
-    await asPreflightSaw(context);
+    await requireUnchangedSincePreflight(context);
     // Stop the worker first: it sends no requests to the API, and the API does not wait for it.
-    for (const writer of WRITERS) await world.host.stop(writer);
-    await requireStopped(world, `although it was stopped: ${COMES_BACK}`);
-    await world.clock.wait(COMES_BACK_WITHIN_MS, signal);
-    await requireStopped(world, `again: ${COMES_BACK}`);
+    for (const writer of WRITER_PROCESSES) await world.host.stop(writer);
+    await requireStopped(world, `although it was stopped: ${SUPERVISOR_RESTART_HINT}`);
+    await world.clock.wait(SUPERVISOR_RESTART_WAIT_MS, signal);
+    await requireStopped(world, `again: ${SUPERVISOR_RESTART_HINT}`);
     return {};
   },
   async undo(context) {
-    const { world, maybe, say, signal, settings } = context;
+    const { world, optionalFact: maybe, say, signal, settings } = context;
     const running = maybe("preflight")?.running ?? [];
     // A later undo step empties the platform's Convex, so no env file may still point at it.
-    const files = await filesElsewhere(context);
-    if (files.length > 0) throw refusal(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
+    const files = await findMisdirectedEnvFiles(context);
+    if (files.length > 0) throw refusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
     // Legacy's own Convex still has the ingestion runs that the freeze interrupted. Left open, they would block
     // ingestion for half an hour.
     if ((await world.host.inspect()).writers.worker.running === undefined)
@@ -272,10 +291,10 @@ export const stop: Step<"stop"> = {
         .closeRuns()
         .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
     await startWriters(context, running);
-    if (running.includes("api")) await untilHealthy(world, signal);
+    if (running.includes("api")) await waitForHealthyApi(world, signal);
     await requireRunning(world, running);
-    const writers = await writersElsewhere(context);
-    if (writers.length > 0) throw refusal(writers, `Then resume: ${settings.commands.undo}`);
+    const writers = await findMisdirectedWriters(context);
+    if (writers.length > 0) throw refusalError(writers, `Then resume: ${settings.commands.undo}`);
   },
 };
 
@@ -283,26 +302,26 @@ export const stop: Step<"stop"> = {
  * Throws unless the legacy worker and API are stopped, and nothing responds on the API's port.
  * @param when the text that follows "the legacy worker … runs" in the error message
  */
-export async function requireStopped({ host, api }: World, when: string): Promise<void> {
+export async function requireStopped({ host, api }: MoveWorld, when: string): Promise<void> {
   const { writers } = await host.inspect();
-  const alive = WRITERS.flatMap((writer) => {
+  const alive = WRITER_PROCESSES.flatMap((writer) => {
     const { running, strangers } = writers[writer];
     return [...(running ? [running] : []), ...strangers].map(
       ({ pid, args }) => `the legacy ${writer} (process ${pid}, "${args}") runs ${when}`,
     );
   });
-  if (alive.length > 0) throw refusal(alive);
-  const answers = await api.healthy().then(
+  if (alive.length > 0) throw refusalError(alive);
+  const responds = await api.healthy().then(
     () => true,
     () => false,
   );
-  if (answers)
-    throw refusal([
+  if (responds)
+    throw refusalError([
       `no process of the legacy API runs on its host, but its port still responds: another program serves it, and may write. Find out which program listens there`,
     ]);
 }
 
-export async function untilHealthy({ api, clock }: World, signal: AbortSignal): Promise<void> {
+export async function waitForHealthyApi({ api, clock }: MoveWorld, signal: AbortSignal): Promise<void> {
   const problem = await pollUntil(
     () =>
       api.healthy().then(
@@ -310,48 +329,48 @@ export async function untilHealthy({ api, clock }: World, signal: AbortSignal): 
         (error: Error) => error.message,
       ),
     (wrong) => wrong === undefined,
-    { ms: HEALTHY_WITHIN_MS, everyMs: LOOK_EVERY_MS, clock, signal },
+    { ms: API_HEALTH_TIMEOUT_MS, everyMs: HEALTH_POLL_INTERVAL_MS, clock, signal },
   );
   if (problem !== undefined)
     throw new Error(
-      `the legacy API is not healthy after ${HEALTHY_WITHIN_MS / 1_000} s (${problem}). Fix: check backend-api.log on the legacy host, and retry`,
+      `the legacy API is not healthy after ${API_HEALTH_TIMEOUT_MS / 1_000} s (${problem}). Fix: check backend-api.log on the legacy host, and retry`,
     );
 }
 
-export const quiet: Step<"quiet"> = {
+export const verifyNoWritesStep: Step<"quiet"> = {
   id: "quiet",
   title: "Verify that writes have stopped",
   phase: "freeze",
   async run({ world, settings, signal }) {
-    const before = await seen(world);
+    const before = await readWriteActivity(world);
     await world.clock.wait(settings.quietFor.milliseconds, signal);
-    const after = await seen(world);
-    const changes = changesBetween(before, after);
+    const after = await readWriteActivity(world);
+    const changes = describeActivityChanges(before, after);
     if (changes.length > 0)
-      throw refusal([
+      throw refusalError([
         `legacy's Convex changed within ${settings.quietFor} although worker and API are stopped (${changes.join(", ")}): ` +
           `another client writes, and the move would lose its rows. ` +
           `Find it (the tailnet's other machines, a cron job, Convex's own scheduled functions), stop it, and resume the move`,
       ]);
     if (Object.keys(after.counts).length === 0)
-      throw refusal([
+      throw refusalError([
         "legacy's Convex reports no rows although it had some in the preflight, so the move would copy nothing. Fix: check its log and storage, and resume the move",
       ]);
     return after;
   },
 };
 
-interface Seen {
+interface WriteActivity {
   readonly counts: Readonly<Record<string, number>>;
   readonly newestRun: string | null;
 }
 
-async function seen({ source }: World): Promise<Seen> {
+async function readWriteActivity({ source }: MoveWorld): Promise<WriteActivity> {
   const [counts, newestRun] = await Promise.all([source.counts(), source.newestRun()]);
   return { counts: Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1))), newestRun: newestRun ?? null };
 }
 
-function changesBetween(before: Seen, after: Seen): string[] {
+function describeActivityChanges(before: WriteActivity, after: WriteActivity): string[] {
   const tables = [...new Set([...Object.keys(before.counts), ...Object.keys(after.counts)])].sort();
   return [
     ...tables.flatMap((table) =>
@@ -369,14 +388,14 @@ function changesBetween(before: Seen, after: Seen): string[] {
  * @throws UserError if the copy may be out of date
  */
 export async function requireFrozen({ world, fact, settings }: StepContext): Promise<void> {
-  const anew = `${settings.commands.undo}; then ${settings.commands.move}`;
+  const startOverCommands = `${settings.commands.undo}; then ${settings.commands.move}`;
   await requireStopped(
     world,
-    `during the freeze: what it writes is not in the copy. Find out what started it, and start over: ${anew}`,
+    `during the freeze: what it writes is not in the copy. Find out what started it, and start over: ${startOverCommands}`,
   );
-  const changes = changesBetween(fact("quiet"), await seen(world));
+  const changes = describeActivityChanges(fact("quiet"), await readWriteActivity(world));
   if (changes.length > 0)
-    throw refusal([
-      `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Start over: ${anew}`,
+    throw refusalError([
+      `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Start over: ${startOverCommands}`,
     ]);
 }

@@ -2,28 +2,39 @@
  * The data move's preflight: checks every precondition before anything is changed, and reports all problems together.
  */
 import {
-  CONVEX_KEY,
-  RL_OPS_KEY,
-  TIMESCALE_KEY,
+  CONVEX_URL_VARIABLE,
+  TRADING_STORE_VARIABLE,
+  TIMESCALE_URL_VARIABLE,
   TIMESCALE_SWITCHES,
-  effectiveValues,
+  readEffectiveEnvValues,
 } from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import { readLegacySettings } from "../../legacy-settings";
-import { setsKey } from "../env-file";
+import { hasAssignment } from "../env-file";
 import { estimateHalt, type DataSize, type HaltEstimate } from "../estimate";
-import { formatEstimate } from "../estimate-text";
-import type { EnvFile, Facts } from "../facts";
-import { refusal, type MoveSettings, type Step, type StepContext } from "../step";
-import { tradesAllTheSame, unreadable } from "./freeze";
-import { foundFromHost, isSource, ownerProblems, switchesOn, type SwitchOn } from "./source";
-import type { World } from "../world";
+import { formatEstimate } from "../estimate-format";
+import type { EnvFile, MoveFacts } from "../facts";
+import { refusalError, type MoveSettings, type Step, type StepContext } from "../step";
+import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./freeze";
+import {
+  requireHostReachesTarget,
+  isLegacyConvexUrl,
+  ownerProblems,
+  findEnabledTimescaleFlags,
+  type EnabledTimescaleFlag,
+} from "./safety-checks";
+import type { MoveWorld } from "../world";
 import { TradingImpossible } from "../../../systems/app/trading";
 import { findProcessCommand } from "../../../systems/legacy/processes";
-import { PROGRAMS, WRITERS, describeUnknownConvex, type HostStatus } from "../../../systems/legacy/types";
+import {
+  WRITER_ENTRY_FILES,
+  WRITER_PROCESSES,
+  describeUnreadableConvexUrl,
+  type HostStatus,
+} from "../../../systems/legacy/types";
 
-export const preflight: Step<"preflight"> = {
+export const preflightStep: Step<"preflight"> = {
   id: "preflight",
   title: "Run the preflight checks",
   phase: "prepare",
@@ -31,19 +42,19 @@ export const preflight: Step<"preflight"> = {
   async run(context) {
     const findings = await runPreflight(context);
     const { facts, problems } = findings;
-    for (const line of describeComparison(findings)) context.say(line);
-    if (problems.length > 0 || !facts) throw refusal(problems);
-    for (const what of facts.leftBehind ?? []) context.say(describeLeftBehind(what));
-    for (const line of describeHalt(findings, context.settings)) context.say(line);
+    for (const line of describeSettingFindings(findings)) context.say(line);
+    if (problems.length > 0 || !facts) throw refusalError(problems);
+    for (const what of facts.leftBehind ?? []) context.say(describeUnmovedObject(what));
+    for (const line of describeHaltEstimate(findings, context.settings)) context.say(line);
     return facts;
   },
 };
 
-export const describeLeftBehind = (what: string): string =>
+export const describeUnmovedObject = (what: string): string =>
   `not moved, because the platform's Postgres has no Timescale: ${what}`;
 
-interface Findings extends HaltFindings, SettingFindings {
-  readonly facts: Facts["preflight"] | undefined;
+interface PreflightFindings extends HaltFindings, SettingFindings {
+  readonly facts: MoveFacts["preflight"] | undefined;
   readonly problems: readonly string[];
 }
 
@@ -57,7 +68,7 @@ interface SettingFindings {
   readonly settingsError?: string;
 }
 
-export function describeComparison({ settingDifferences = [], settingsError }: SettingFindings): string[] {
+export function describeSettingFindings({ settingDifferences = [], settingsError }: SettingFindings): string[] {
   if (settingsError === undefined) return formatDifferences(settingDifferences);
   return [`Legacy's settings could not be compared with the platform's: ${settingsError}`];
 }
@@ -72,7 +83,7 @@ interface HaltFindings {
   readonly estimateError?: string;
 }
 
-export function describeHalt({ estimate, estimateError }: HaltFindings, settings: MoveSettings): string[] {
+export function describeHaltEstimate({ estimate, estimateError }: HaltFindings, settings: MoveSettings): string[] {
   if (estimate) return formatEstimate(estimate, settings);
   return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
 }
@@ -86,44 +97,44 @@ export async function runPreflight({
   settings,
   options,
   measurements = [],
-}: Pick<StepContext, "world" | "settings" | "options" | "measurements">): Promise<Findings> {
+}: Pick<StepContext, "world" | "settings" | "options" | "measurements">): Promise<PreflightFindings> {
   const problems: string[] = [];
   /** Runs a check and records an exception as a problem, so that the other checks still run. */
-  const look = async <T>(what: string, ask: () => Promise<T>): Promise<T | undefined> => {
+  const tryCheck = async <T>(what: string, check: () => Promise<T>): Promise<T | undefined> => {
     try {
-      return await ask();
+      return await check();
     } catch (error) {
       problems.push(`${what}: ${(error as Error).message}`);
       return undefined;
     }
   };
   const [host, files, , source, target, owners, evidence, free] = await Promise.all([
-    look("the legacy host", () => world.host.inspect()),
-    look("the legacy host's env files", () => envFilesOf(world, settings)),
-    look("legacy's API", async () => {
+    tryCheck("the legacy host", () => world.host.inspect()),
+    tryCheck("the legacy host's env files", () => inspectEnvFiles(world, settings)),
+    tryCheck("legacy's API", async () => {
       await world.api.healthy();
       const unread = await world.api.killSwitch().then(
         () => undefined,
         (error: unknown) => error,
       );
       if (unread instanceof TradingImpossible) {
-        if (!options.appCannotTrade) problems.push(unreadable(unread));
+        if (!options.appCannotTrade) problems.push(describeUnreadableKillSwitch(unread));
       } else if (unread !== undefined) throw unread;
     }),
-    look("legacy's Convex", () => convexOf(world.source)),
-    look("the platform's Convex", () => convexOf(world.target)),
-    look("Consul's keys", () => world.keys.owners()),
-    look("Consul's evidence", () => world.keys.evidence()),
-    look("local disk space", () => world.snapshots.freeBytes()),
-    look("the Consul token's permissions", async () => {
+    tryCheck("legacy's Convex", () => inspectConvex(world.source)),
+    tryCheck("the platform's Convex", () => inspectConvex(world.target)),
+    tryCheck("Consul's keys", () => world.keys.owners()),
+    tryCheck("Consul's evidence", () => world.keys.evidence()),
+    tryCheck("local disk space", () => world.snapshots.freeBytes()),
+    tryCheck("the Consul token's permissions", async () => {
       const keys = await world.keys.unwritable();
       if (keys.length > 0)
         problems.push(
           `Consul's token may not write ${keys.join(", ")}, so the move would stop during the freeze. Fix: set CONSUL_HTTP_TOKEN to a token that may`,
         );
     }),
-    look("the app's functions", () => world.app.check()),
-    look("the new CONVEX_URL", async () => {
+    tryCheck("the app's functions", () => world.app.check()),
+    tryCheck("the new CONVEX_URL", async () => {
       if (!(await world.host.reaches(`${settings.convexUrl}/version`)))
         problems.push(
           `the legacy host cannot reach ${settings.convexUrl}, its new CONVEX_URL (dataMove.convexUrl): ` +
@@ -132,44 +143,48 @@ export async function runPreflight({
             `use an address instead of a name if it cannot resolve Consul's names`,
         );
       // Only a preliminary check: that the URL leads to the platform's Convex can be proven only after the import.
-      else await foundFromHost({ world, settings }, false);
+      else await requireHostReachesTarget({ world, settings }, false);
     }),
   ]);
   if (host) {
-    const unready = await look("the legacy host's tools", () =>
+    const unready = await tryCheck("the legacy host's tools", () =>
       world.host.checkReadiness({ files: settings.envFiles }),
     );
     problems.push(...hostProblems(host, settings), ...(unready ?? []));
   }
-  if (files) problems.push(...fileProblems(files, settings));
-  const timescale = switchesOn(files?.values ?? {}, host);
-  if (host && files) problems.push(...storeProblems(timescale, settings));
+  if (files) problems.push(...envFileProblems(files, settings));
+  const timescale = findEnabledTimescaleFlags(files?.values ?? {}, host);
+  if (host && files) problems.push(...timescaleFlagProblems(timescale, settings));
   if (timescale.length > 0 && files) {
-    const stale = WRITERS.filter(
-      (writer) => ![undefined, files.values[TIMESCALE_KEY]].includes(host?.writers[writer].variables[TIMESCALE_KEY]),
+    const stale = WRITER_PROCESSES.filter(
+      (writer) =>
+        ![undefined, files.values[TIMESCALE_URL_VARIABLE]].includes(
+          host?.writers[writer].variables[TIMESCALE_URL_VARIABLE],
+        ),
     );
     if (world.timescale && stale.length > 0)
       problems.push(
-        `the running legacy ${stale.join(" and ")} ${stale.length > 1 ? "have" : "has"} a different ${TIMESCALE_KEY} than the env files, so the move would copy the wrong database. Fix: make them match (a unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
+        `the running legacy ${stale.join(" and ")} ${stale.length > 1 ? "have" : "has"} a different ${TIMESCALE_URL_VARIABLE} than the env files, so the move would copy the wrong database. Fix: make them match (a unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
       );
-    problems.push(...(await timescaleProblems(timescale, files, world, look, options.replaceEverything)));
+    problems.push(...(await timescaleProblems(timescale, files, world, tryCheck, options.replaceEverything)));
   }
-  if (options.appCannotTrade && timescale.some(({ key }) => key === RL_OPS_KEY)) problems.push(tradesAllTheSame);
-  if (source && total(source.counts) === 0)
+  if (options.appCannotTrade && timescale.some(({ key }) => key === TRADING_STORE_VARIABLE))
+    problems.push(APP_CAN_TRADE_PROBLEM);
+  if (source && totalRows(source.counts) === 0)
     problems.push(
       `legacy's Convex (${world.source.address}) has no rows: it is the wrong instance, or was emptied. Fix: correct legacy.convexUrl`,
     );
-  const targetRows = target ? total(target.counts) : 0;
+  const targetRows = target ? totalRows(target.counts) : 0;
   if (targetRows > 0 && !options.replaceEverything)
     problems.push(
-      `the platform's Convex already has rows (${largest(target!.counts)}), which the import would replace. ` +
+      `the platform's Convex already has rows (${describeLargestTables(target!.counts)}), which the import would replace. ` +
         `To replace them (they are backed up to a local file first): --replace-everything`,
     );
   const variables: string[] = [];
   for (const [name, value] of source?.variables ?? []) {
-    const there = target?.variables.get(name);
-    if (there === undefined) variables.push(name);
-    else if (there !== value)
+    const targetValue = target?.variables.get(name);
+    if (targetValue === undefined) variables.push(name);
+    else if (targetValue !== value)
       problems.push(
         `Convex's environment variable ${name} differs between the platform's Convex and legacy's. Fix: set it on either side; this sets the platform's (for legacy's, use ${world.source.address} and --side legacy): CONVEX_SELF_HOSTED_URL=${world.target.address} CONVEX_SELF_HOSTED_ADMIN_KEY="$(${settings.commands.adminKey} --side nomad --show)" npx convex env set ${name}`,
       );
@@ -181,13 +196,13 @@ export async function runPreflight({
   ] as const) {
     if (bytes !== undefined && bytes < settings.room.bytes)
       problems.push(
-        `${gib(bytes)} are free ${where}, and a move needs ${settings.room} (dataMove.room): ` +
+        `${formatGib(bytes)} are free ${where}, and a move needs ${settings.room} (dataMove.room): ` +
           `an export that fills the disk would fail during the freeze. Fix: free disk space, or lower dataMove.room if the data is known to be smaller`,
       );
   }
   const halt: HaltFindings =
     source && host && files
-      ? await measureData(world, source.counts, timescale.length > 0).then(
+      ? await measureDataSize(world, source.counts, timescale.length > 0).then(
           (size) => ({ estimate: estimateHalt(size, settings.quietFor, measurements) }),
           (error: Error) => ({ estimateError: error.message }),
         )
@@ -198,13 +213,13 @@ export async function runPreflight({
         (error: Error) => ({ settingsError: error.message }),
       )
     : {};
-  const seen = host && files && source && target && evidence;
-  if (!seen) return { facts: undefined, problems, ...halt, ...comparison };
+  const allInspected = host && files && source && target && evidence;
+  if (!allInspected) return { facts: undefined, problems, ...halt, ...comparison };
   const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
-  const leftBehind = database && (await look("the objects of Timescale", () => database.leftBehind()));
-  const running = WRITERS.filter((writer) => host.writers[writer].running !== undefined);
+  const leftBehind = database && (await tryCheck("the objects of Timescale", () => database.leftBehind()));
+  const running = WRITER_PROCESSES.filter((writer) => host.writers[writer].running !== undefined);
   // The TIMESCALE_URL database is moved only if the app uses it.
-  const changed = timescale.length > 0 ? [CONVEX_KEY, TIMESCALE_KEY] : [CONVEX_KEY];
+  const changed = timescale.length > 0 ? [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE] : [CONVEX_URL_VARIABLE];
   const envFiles = files.setting
     .map(({ path, keys }) => ({ path, keys: keys.filter((key) => changed.includes(key)) }))
     .filter(({ keys }) => keys.length > 0);
@@ -225,8 +240,8 @@ export async function runPreflight({
   };
 }
 
-async function measureData(
-  { source, timescale }: World,
+async function measureDataSize(
+  { source, timescale }: MoveWorld,
   counts: ReadonlyMap<string, number>,
   movesPostgres: boolean,
 ): Promise<DataSize> {
@@ -236,32 +251,32 @@ async function measureData(
   return { convexBytes, postgresBytes: await timescale.bytes() };
 }
 
-interface EnvFiles {
+interface EnvFileSummary {
   /** Each env file, with those of CONVEX_URL and TIMESCALE_URL that it sets. */
   readonly setting: readonly EnvFile[];
   /** The effective value of each relevant key, from the first env file that sets it. */
   readonly values: Readonly<Record<string, string>>;
 }
 
-async function envFilesOf(world: World, settings: MoveSettings): Promise<EnvFiles> {
+async function inspectEnvFiles(world: MoveWorld, settings: MoveSettings): Promise<EnvFileSummary> {
   const [values, ...files] = await Promise.all([
-    effectiveValues(world.host, settings, [CONVEX_KEY, TIMESCALE_KEY, ...TIMESCALE_SWITCHES]),
+    readEffectiveEnvValues(world.host, settings, [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, ...TIMESCALE_SWITCHES]),
     ...settings.envFiles.map(async (path) => ({ path, text: (await world.host.readFile(path))?.text ?? "" })),
   ]);
   return {
     setting: files.map(({ path, text }) => ({
       path,
-      keys: [CONVEX_KEY, TIMESCALE_KEY].filter((key) => setsKey(text, key)),
+      keys: [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE].filter((key) => hasAssignment(text, key)),
     })),
     values,
   };
 }
 
-const setIn = ({ setting }: EnvFiles, wanted: string): string[] =>
+const filesThatSet = ({ setting }: EnvFileSummary, wanted: string): string[] =>
   setting.filter(({ keys }) => keys.includes(wanted)).map(({ path }) => path);
 
-async function convexOf(
-  side: World["source"],
+async function inspectConvex(
+  side: MoveWorld["source"],
 ): Promise<{ readonly counts: ReadonlyMap<string, number>; readonly variables: ReadonlyMap<string, string> }> {
   await side.answers();
   const [counts, variables] = await Promise.all([side.counts(), side.environment()]);
@@ -270,13 +285,13 @@ async function convexOf(
 
 function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[] {
   const problems: string[] = [];
-  for (const writer of WRITERS) {
+  for (const writer of WRITER_PROCESSES) {
     const { running, ours, strangers, convexUrl } = writers[writer];
     if (running && !ours)
       problems.push(
         `the pid file of the legacy ${writer} names process ${running.pid}, ` +
           `which is "${running.args}" and not the ${writer}: another program has that pid now, and the move would stop it. ` +
-          `Find the ${writer} (${findProcessCommand(PROGRAMS[writer])}), and write its pid into the file; ` +
+          `Find the ${writer} (${findProcessCommand(WRITER_ENTRY_FILES[writer])}), and write its pid into the file; ` +
           `or remove the file if it is not running`,
       );
     for (const { pid, args, directoryUnknown } of strangers)
@@ -286,8 +301,8 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
           : `another ${writer} runs on the legacy host, process ${pid} ("${args}"), which the pid file does not name: ` +
               `it would keep writing during the move. Fix: on that host, run: kill ${pid}`,
       );
-    if (running && ours && convexUrl === undefined) problems.push(describeUnknownConvex(writer));
-    if (running && convexUrl !== undefined && !isSource(convexUrl, settings))
+    if (running && ours && convexUrl === undefined) problems.push(describeUnreadableConvexUrl(writer));
+    if (running && convexUrl !== undefined && !isLegacyConvexUrl(convexUrl, settings))
       problems.push(
         convexUrl === settings.convexUrl
           ? `the legacy ${writer} already writes to ${convexUrl}: the data was already moved`
@@ -307,22 +322,22 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
   return problems;
 }
 
-function fileProblems(files: EnvFiles, settings: MoveSettings): string[] {
+function envFileProblems(files: EnvFileSummary, settings: MoveSettings): string[] {
   const { values } = files;
-  const setting = setIn(files, CONVEX_KEY);
+  const setting = filesThatSet(files, CONVEX_URL_VARIABLE);
   if (setting.length === 0)
     return [
-      `none of ${settings.envFiles.join(", ")} in the legacy checkout sets ${CONVEX_KEY}, so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles`,
+      `none of ${settings.envFiles.join(", ")} in the legacy checkout sets ${CONVEX_URL_VARIABLE}, so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles`,
     ];
-  const url = values[CONVEX_KEY];
+  const url = values[CONVEX_URL_VARIABLE];
   if (url === settings.convexUrl)
     return [
       `${setting.join(" and ")} on the legacy host already point${setting.length > 1 ? "" : "s"} at ${url}: ` +
         `the data has moved, or a move was interrupted and its journal is not on this machine; nothing was changed`,
     ];
-  return url !== undefined && !isSource(url, settings)
+  return url !== undefined && !isLegacyConvexUrl(url, settings)
     ? [
-        `${setting[0]} on the legacy host sets ${CONVEX_KEY}=${url}, but the environment has ${settings.sourceUrl} (legacy.convexUrl). Fix: correct the one that is wrong`,
+        `${setting[0]} on the legacy host sets ${CONVEX_URL_VARIABLE}=${url}, but the environment has ${settings.sourceUrl} (legacy.convexUrl). Fix: correct the one that is wrong`,
       ]
     : [];
 }
@@ -331,7 +346,10 @@ function fileProblems(files: EnvFiles, settings: MoveSettings): string[] {
  * Reports `TIMESCALE_*` flags that differ between legacy and the platform. They select Convex or Postgres, so after the
  * move the platform's app would read from the wrong database.
  */
-function storeProblems(legacy: readonly SwitchOn[], { switchesOn: platform }: MoveSettings): string[] {
+function timescaleFlagProblems(
+  legacy: readonly EnabledTimescaleFlag[],
+  { switchesOn: platform }: MoveSettings,
+): string[] {
   return TIMESCALE_SWITCHES.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
     (key) =>
       platform.includes(key)
@@ -344,10 +362,10 @@ function storeProblems(legacy: readonly SwitchOn[], { switchesOn: platform }: Mo
 }
 
 async function timescaleProblems(
-  on: readonly SwitchOn[],
-  files: EnvFiles,
-  { timescale }: World,
-  look: <T>(what: string, ask: () => Promise<T>) => Promise<T | undefined>,
+  on: readonly EnabledTimescaleFlag[],
+  files: EnvFileSummary,
+  { timescale }: MoveWorld,
+  tryCheck: <T>(what: string, check: () => Promise<T>) => Promise<T | undefined>,
   replace: boolean,
 ): Promise<readonly string[]> {
   const named = on
@@ -359,24 +377,24 @@ async function timescaleProblems(
     .join(" and ");
   if (!timescale)
     return [
-      `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host: part of its data is in the Postgres of ${TIMESCALE_KEY}, ` +
+      `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host: part of its data is in the Postgres of ${TIMESCALE_URL_VARIABLE}, ` +
         `which a move of Convex alone would leave behind. ` +
         `Fix: set dataMove.timescale, so that database is moved and verified too, ` +
-        `or switch them off in ${setIn(files, CONVEX_KEY)[0] ?? "the env file"}, or in the unit, and restart the legacy processes, ` +
+        `or switch them off in ${filesThatSet(files, CONVEX_URL_VARIABLE)[0] ?? "the env file"}, or in the unit, and restart the legacy processes, ` +
         `if that data is not needed`,
     ];
-  if (setIn(files, TIMESCALE_KEY).length === 0)
+  if (filesThatSet(files, TIMESCALE_URL_VARIABLE).length === 0)
     return [
-      `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host, and none of its env files sets ${TIMESCALE_KEY}, ` +
+      `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host, and none of its env files sets ${TIMESCALE_URL_VARIABLE}, ` +
         `so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles, or move the assignment from the unit to an env file`,
     ];
-  return (await look("the database of TIMESCALE_URL", () => timescale.check(replace))) ?? [];
+  return (await tryCheck("the database of TIMESCALE_URL", () => timescale.check(replace))) ?? [];
 }
 
-const total = (counts: ReadonlyMap<string, number>): number => [...counts.values()].reduce((sum, n) => sum + n, 0);
-const gib = (bytes: number): string => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
+const totalRows = (counts: ReadonlyMap<string, number>): number => [...counts.values()].reduce((sum, n) => sum + n, 0);
+const formatGib = (bytes: number): string => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 
-function largest(counts: ReadonlyMap<string, number>): string {
+function describeLargestTables(counts: ReadonlyMap<string, number>): string {
   const sorted = [...counts].sort((a, b) => b[1] - a[1]);
   return `${sorted
     .slice(0, 3)

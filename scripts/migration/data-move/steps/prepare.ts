@@ -1,20 +1,20 @@
 /** The slow steps that can run while legacy is still trading, which keeps the freeze short. */
 import { rm } from "node:fs/promises";
 import { estimateHalt, snapshotBytes } from "../estimate";
-import { formatEstimateSummary } from "../estimate-text";
-import { refusal, type Step } from "../step";
-import { listed, requireExportedRows } from "./data";
+import { formatEstimateSummary } from "../estimate-format";
+import { refusalError, type Step } from "../step";
+import { truncateProblems, requireExportedRows } from "./data";
 
 /**
  * Rehearses the export, which runs twice during the freeze, so that problems such as an outdated Convex backend appear
  * before trading is halted.
  */
-export const trial: Step<"trial"> = {
+export const trialExportStep: Step<"trial"> = {
   id: "trial",
   title: "Run a trial export of legacy's Convex",
   phase: "prepare",
   readOnly: true,
-  async run({ world, file, attempts, say, maybe, move, settings, measurements = [] }) {
+  async run({ world, file, attempts, say, optionalFact: maybe, move, settings, measurements = [] }) {
     // Skip the trial if an earlier release, which lacked this step, started the move and has already reached the
     // freeze.
     if (attempts("stop") > 0) return { seconds: null };
@@ -24,9 +24,10 @@ export const trial: Step<"trial"> = {
     const seconds = (world.clock.now().getTime() - began) / 1_000;
     const { problems, tables, files } = await world.snapshots.validate(path);
     await rm(path, { force: true });
-    if (problems.length > 0) throw refusal(listed(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
+    if (problems.length > 0)
+      throw refusalError(truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
     if (!tables.some(({ documents }) => documents > 0))
-      throw refusal([
+      throw refusalError([
         "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
       ]);
     say(`an export takes ${seconds.toFixed(0)} s; the freeze has two of them`);
@@ -42,30 +43,30 @@ export const trial: Step<"trial"> = {
   },
 };
 
-export const keepTarget: Step<"keep-target"> = {
+export const backUpTargetStep: Step<"keep-target"> = {
   id: "keep-target",
   title: "Back up the platform's Convex",
   phase: "prepare",
   readOnly: true,
-  async run({ world, file, maybe, move, say }) {
+  async run({ world, file, optionalFact: maybe, move, say }) {
     const timescale = maybe("preflight")?.timescale ? world.timescale : undefined;
     const database = `replaced-${move}.dump`;
-    const had = timescale !== undefined && (await timescale.fingerprint("nomad")).size > 0;
-    if (had) say(`the platform's database is backed up on the legacy host: ${await timescale.keep(database)}`);
+    const hasTables = timescale !== undefined && (await timescale.fingerprint("nomad")).size > 0;
+    if (hasTables) say(`the platform's database is backed up on the legacy host: ${await timescale.keep(database)}`);
     const path = file("target-before.zip");
     const counts = await world.target.counts();
     await world.target.exportTo(path);
     // Validate the backup: an undo restores the platform's Convex from it.
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw refusal([
+      throw refusalError([
         `the export of the platform's Convex (${path}) is not a usable backup: ${problems[0].place}: ` +
           `${problems[0].what}${problems.length > 1 ? `, and ${problems.length - 1} more` : ""}; ` +
           `export it again by repeating the command`,
       ]);
     requireExportedRows(path, tables, counts);
     return {
-      ...(had ? { database } : {}),
+      ...(hasTables ? { database } : {}),
       file: path,
       rows: maybe("preflight")?.targetRows ?? 0,
       counts: Object.fromEntries(await world.target.counts()),
@@ -73,7 +74,7 @@ export const keepTarget: Step<"keep-target"> = {
   },
 };
 
-export const functions: Step<"functions"> = {
+export const deployFunctionsStep: Step<"functions"> = {
   id: "functions",
   title: "Deploy the app's functions and schema",
   phase: "prepare",
@@ -86,7 +87,7 @@ export const functions: Step<"functions"> = {
   },
 };
 
-export const variables: Step<"variables"> = {
+export const copyVariablesStep: Step<"variables"> = {
   id: "variables",
   title: "Copy Convex's environment variables",
   phase: "prepare",
@@ -100,26 +101,26 @@ export const variables: Step<"variables"> = {
     const stored = await world.target.environment();
     const missing = set.filter((name) => values.has(name) && !stored.has(name));
     if (missing.length > 0)
-      throw refusal([
+      throw refusalError([
         `the platform's Convex did not store ${missing.join(", ")}, which the app's functions read. Fix: check its log, and resume the move`,
       ]);
     return { set };
   },
-  async undo({ world, maybe, left }) {
+  async undo({ world, optionalFact: maybe, isTargetLeftInPlace: left }) {
     if (left()) return;
     for (const name of maybe("preflight")?.variables ?? []) await world.target.removeVariable(name);
   },
 };
 
-export const announce: Step<"announce"> = {
+export const announceFreezeStep: Step<"announce"> = {
   id: "announce",
   title: "Announce the freeze",
   phase: "prepare",
   async run({ world, environment, move, say }) {
-    const untold = await world.announce(
+    const deliveryError = await world.announce(
       `data move ${move} of "${environment}" begins: trading halts now, and the legacy worker and API stop until the data is moved and checked`,
     );
-    if (untold !== undefined) say(`the announcement was not delivered: ${untold}`);
-    return { told: untold === undefined };
+    if (deliveryError !== undefined) say(`the announcement was not delivered: ${deliveryError}`);
+    return { told: deliveryError === undefined };
   },
 };

@@ -3,33 +3,33 @@
  * them.
  */
 import { pollUntil } from "../../../command/poll";
-import { CONVEX_KEY, TIMESCALE_KEY, effectiveValues } from "../../../systems/legacy/variables";
-import { withAssignmentsOf, withValues } from "../env-file";
-import { evidenceRecord, recordMove } from "../record";
-import { refusal, type Step, type StepContext } from "../step";
-import { WRITERS, describeUnknownConvex } from "../../../systems/legacy/types";
-import { requireExportedRows, stillAsExported } from "./data";
-import { killSwitchAsItWas, requireFrozen, untilHealthy } from "./freeze";
-import { foundFromHost, requireRunning, startWriters } from "./source";
+import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../../systems/legacy/variables";
+import { restoreAssignments, replaceEnvValues } from "../env-file";
+import { evidenceRecord, parseMoveId } from "../evidence-record";
+import { refusalError, type Step, type StepContext } from "../step";
+import { WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../systems/legacy/types";
+import { requireExportedRows, requireUnchangedSinceExport } from "./data";
+import { restoreKillSwitch, requireFrozen, waitForHealthyApi } from "./freeze";
+import { requireHostReachesTarget, requireRunning, startWriters } from "./safety-checks";
 
-const LOOK_EVERY_MS = 2_000;
-const GIVEN_UP = "given-up.zip";
+const POLL_INTERVAL_MS = 2_000;
+const DISCARDED_WRITES_FILE = "given-up.zip";
 /**
  * How long the comparison in the "evidence" step stays valid. The URL switch normally follows immediately; a move that
  * resumes later repeats the full comparison.
  */
-const PROOF_LASTS_MS = 10 * 60_000;
+const EVIDENCE_MAX_AGE_MS = 10 * 60_000;
 
-export const evidence: Step<"evidence"> = {
+export const recordEvidenceStep: Step<"evidence"> = {
   id: "evidence",
   title: "Record the evidence",
   phase: "freeze",
   async run(context) {
-    await stillAsExported(context);
+    await requireUnchangedSinceExport(context);
     await context.world.keys.setEvidence({ verdict: "pass", record: evidenceRecord(context) });
     return {};
   },
-  async undo({ world, maybe }) {
+  async undo({ world, optionalFact: maybe }) {
     const before = maybe("preflight")?.evidence;
     if (before)
       await world.keys.setEvidence({ verdict: before.verdict ?? undefined, record: before.record ?? undefined });
@@ -37,24 +37,24 @@ export const evidence: Step<"evidence"> = {
 };
 
 /** Returns the path of an env file's backup, in the same folder. */
-const backupOf = (path: string, move: string): string => `${path}.before-move-${move}`;
+const envBackupPath = (path: string, move: string): string => `${path}.before-move-${move}`;
 
 /** Returns the new CONVEX_URL and, if its database is moved, the new TIMESCALE_URL. Treat the values as secrets. */
-async function newValues({ world, fact, settings }: StepContext): Promise<Readonly<Record<string, string>>> {
+async function newEnvValues({ world, fact, settings }: StepContext): Promise<Readonly<Record<string, string>>> {
   return {
-    [CONVEX_KEY]: settings.convexUrl,
-    ...(fact("preflight").timescale ? { [TIMESCALE_KEY]: await world.timescale!.targetUrl() } : {}),
+    [CONVEX_URL_VARIABLE]: settings.convexUrl,
+    ...(fact("preflight").timescale ? { [TIMESCALE_URL_VARIABLE]: await world.timescale!.targetUrl() } : {}),
   };
 }
 
 /** Formats an assignment for a message. Redacts the database URL, which contains a password. */
-const shown = (key: string, value: string | undefined): string =>
-  `${key}=${value === undefined ? "nothing" : key === CONVEX_KEY ? value : "another address"}`;
+const formatRedactedAssignment = (key: string, value: string | undefined): string =>
+  `${key}=${value === undefined ? "nothing" : key === CONVEX_URL_VARIABLE ? value : "another address"}`;
 
-async function proofIsFresh(context: StepContext): Promise<void> {
+async function requireCurrentEvidence(context: StepContext): Promise<void> {
   const { world, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
-  if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= PROOF_LASTS_MS)
+  if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
     return requireFrozen(context);
   // An interrupted attempt may already have changed TIMESCALE_URL, so compare the databases only on the first attempt.
   const database = fact("preflight").timescale && attempts("switch") === 1;
@@ -62,26 +62,26 @@ async function proofIsFresh(context: StepContext): Promise<void> {
     say(
       "legacy's database of TIMESCALE_URL was compared before the evidence, and not again: its address may be changed already",
     );
-  return stillAsExported(context, database);
+  return requireUnchangedSinceExport(context, database);
 }
 
-export const switchUrl: Step<"switch"> = {
+export const switchUrlStep: Step<"switch"> = {
   id: "switch",
   title: "Point the legacy processes at the platform's Convex",
   phase: "freeze",
   async run(context) {
     const { world, fact, move, settings } = context;
-    await proofIsFresh(context);
-    await foundFromHost(context);
+    await requireCurrentEvidence(context);
+    await requireHostReachesTarget(context);
     const { verdict, record } = await world.keys.evidence();
-    const by = recordMove(record);
+    const by = parseMoveId(record);
     if (verdict !== "pass" || by !== move)
-      throw refusal([
+      throw refusalError([
         `the evidence of this move is not in Consul (verdict: ${verdict ?? "none"}, ` +
           `by ${by === undefined ? "no move" : `the move ${by}`}): CONVEX_URL is changed only after a recorded validation. ` +
           `The evidence has changed. Fix: undo and start over: ${settings.commands.undo}`,
       ]);
-    const values = await newValues(context);
+    const values = await newEnvValues(context);
     const { envFiles } = fact("preflight");
     for (const { path, keys } of envFiles) {
       const file = await world.host.readFile(path);
@@ -89,36 +89,42 @@ export const switchUrl: Step<"switch"> = {
         throw new Error(
           `${path} has disappeared from the legacy checkout since the move began. Fix: restore it, and resume the move`,
         );
-      const text = withValues(file.text, Object.fromEntries(keys.map((key) => [key, values[key]])));
+      const text = replaceEnvValues(file.text, Object.fromEntries(keys.map((key) => [key, values[key]])));
       if (text !== file.text)
-        await world.host.replaceFile(path, text, { expected: file.sha256, backup: backupOf(path, move) });
+        await world.host.replaceFile(path, text, { expected: file.sha256, backup: envBackupPath(path, move) });
       const read = await world.host.envValues(path, keys);
-      const kept = keys.filter((key) => read[key] !== values[key]);
-      if (kept.length > 0)
+      const mismatchedKeys = keys.filter((key) => read[key] !== values[key]);
+      if (mismatchedKeys.length > 0)
         throw new Error(
-          `${path} was changed, and a shell still reads ${kept.map((key) => shown(key, read[key])).join(" and ")} from it; ` +
+          `${path} was changed, and a shell still reads ${mismatchedKeys.map((key) => formatRedactedAssignment(key, read[key])).join(" and ")} from it; ` +
             `something in the file overrides it. ` +
             `Fix: correct it manually, and resume the move`,
         );
     }
     // An env file that was added or edited since the preflight may override the files changed here.
-    const effective = await effectiveValues(world.host, settings, Object.keys(values));
+    const effective = await readEffectiveEnvValues(world.host, settings, Object.keys(values));
     const other = Object.keys(values).filter((key) => effective[key] !== values[key]);
     if (other.length > 0)
       throw new Error(
         `the env files on the legacy host were changed, but the effective value (from ${settings.envFiles.join(", ")}, ` +
-          `the first that sets a key) is still ${other.map((key) => shown(key, effective[key])).join(" and ")}; ` +
+          `the first that sets a key) is still ${other.map((key) => formatRedactedAssignment(key, effective[key])).join(" and ")}; ` +
           `set it in that file by hand, and resume the move`,
       );
     return { files: envFiles.map(({ path }) => path) };
   },
   async undo(context) {
-    const { world, maybe, move, settings, say } = context;
+    const { world, optionalFact: maybe, move, settings, say } = context;
     for (const { path, keys } of maybe("preflight")?.envFiles ?? []) {
-      const [now, before] = await Promise.all([world.host.readFile(path), world.host.readFile(backupOf(path, move))]);
+      const [now, before] = await Promise.all([
+        world.host.readFile(path),
+        world.host.readFile(envBackupPath(path, move)),
+      ]);
       if (!now) continue;
       if (!before) {
-        const { [CONVEX_KEY]: url, [TIMESCALE_KEY]: database } = await world.host.envValues(path, keys);
+        const { [CONVEX_URL_VARIABLE]: url, [TIMESCALE_URL_VARIABLE]: database } = await world.host.envValues(
+          path,
+          keys,
+        );
         const target =
           database === undefined
             ? undefined
@@ -126,48 +132,50 @@ export const switchUrl: Step<"switch"> = {
                 // A secret store outage must not delay legacy's restart. This check is repeated before the database is
                 // emptied.
                 say(
-                  `whether ${path} on the legacy host names the platform's database in ${TIMESCALE_KEY} could not be checked (${error.message}): check it manually`,
+                  `whether ${path} on the legacy host names the platform's database in ${TIMESCALE_URL_VARIABLE} could not be checked (${error.message}): check it manually`,
                 );
                 return undefined;
               });
         const by = [
-          ...(url === settings.convexUrl ? [`${CONVEX_KEY}=${settings.sourceUrl}`] : []),
-          ...(database !== undefined && database === target ? [`${TIMESCALE_KEY} to legacy's own database`] : []),
+          ...(url === settings.convexUrl ? [`${CONVEX_URL_VARIABLE}=${settings.sourceUrl}`] : []),
+          ...(database !== undefined && database === target
+            ? [`${TIMESCALE_URL_VARIABLE} to legacy's own database`]
+            : []),
         ];
         if (by.length > 0)
           throw new Error(
             `${path} on the legacy host still points at ${url === settings.convexUrl ? url : "the platform's database"}, ` +
-              `and its backup (${backupOf(path, move)}) is missing; ` +
+              `and its backup (${envBackupPath(path, move)}) is missing; ` +
               `set ${by.join(", and ")} there by hand, and undo again: ${settings.commands.undo}`,
           );
         continue;
       }
       let text: string;
       try {
-        text = withAssignmentsOf(now.text, before.text, keys);
+        text = restoreAssignments(now.text, before.text, keys);
       } catch (error) {
         throw new Error(
           `${path} on the legacy host was edited since the move changed it (${(error as Error).message}); ` +
-            `set ${keys.join(" and ")} by hand as in ${backupOf(path, move)}, and undo again`,
+            `set ${keys.join(" and ")} by hand as in ${envBackupPath(path, move)}, and undo again`,
         );
       }
       if (text !== now.text) await world.host.replaceFile(path, text, { expected: now.sha256 });
       const [read, had] = await Promise.all([
         world.host.envValues(path, keys),
-        world.host.envValues(backupOf(path, move), keys),
+        world.host.envValues(envBackupPath(path, move), keys),
       ]);
-      const kept = keys.filter((key) => read[key] !== had[key]);
-      if (kept.length > 0)
+      const mismatchedKeys = keys.filter((key) => read[key] !== had[key]);
+      if (mismatchedKeys.length > 0)
         throw new Error(
           `${path} on the legacy host was reverted, ` +
-            `and a shell still reads ${kept.map((key) => shown(key, read[key])).join(" and ")} from it; something in the file overrides it. ` +
-            `Set it by hand as in ${backupOf(path, move)}, and undo again: ${settings.commands.undo}`,
+            `and a shell still reads ${mismatchedKeys.map((key) => formatRedactedAssignment(key, read[key])).join(" and ")} from it; something in the file overrides it. ` +
+            `Set it by hand as in ${envBackupPath(path, move)}, and undo again: ${settings.commands.undo}`,
         );
     }
   },
 };
 
-export const start: Step<"start"> = {
+export const startWritersStep: Step<"start"> = {
   id: "start",
   title: "Restart the legacy processes",
   phase: "thaw",
@@ -176,55 +184,55 @@ export const start: Step<"start"> = {
     const at = world.clock.now().toISOString();
     const { running } = fact("preflight");
     await startWriters(context, running);
-    if (running.includes("api")) await untilHealthy(world, signal);
+    if (running.includes("api")) await waitForHealthyApi(world, signal);
     await requireRunning(world, running);
     const { writers } = await world.host.inspect();
-    const values = await newValues(context);
-    const elsewhere = WRITERS.filter((writer) => writers[writer].running).flatMap((writer) => {
+    const values = await newEnvValues(context);
+    const elsewhere = WRITER_PROCESSES.filter((writer) => writers[writer].running).flatMap((writer) => {
       const { convexUrl, variables } = writers[writer];
-      if (convexUrl === undefined) return [describeUnknownConvex(writer)];
-      const mend = (key: string): string =>
+      if (convexUrl === undefined) return [describeUnreadableConvexUrl(writer)];
+      const fixFor = (key: string): string =>
         `another file or its unit sets ${key} too; set it there, name that file in dataMove.envFiles, restart the ${writer}, and resume the move`;
       return [
         ...(convexUrl === settings.convexUrl
           ? []
           : [
-              `the legacy ${writer} was started and writes to ${convexUrl}, not to ${settings.convexUrl}: ${mend(CONVEX_KEY)}`,
+              `the legacy ${writer} was started and writes to ${convexUrl}, not to ${settings.convexUrl}: ${fixFor(CONVEX_URL_VARIABLE)}`,
             ]),
-        ...(values[TIMESCALE_KEY] === undefined ||
-        variables[TIMESCALE_KEY] === undefined ||
-        variables[TIMESCALE_KEY] === values[TIMESCALE_KEY]
+        ...(values[TIMESCALE_URL_VARIABLE] === undefined ||
+        variables[TIMESCALE_URL_VARIABLE] === undefined ||
+        variables[TIMESCALE_URL_VARIABLE] === values[TIMESCALE_URL_VARIABLE]
           ? []
           : [
-              `the legacy ${writer} was started and its ${TIMESCALE_KEY} is not the platform's database: ${mend(TIMESCALE_KEY)}`,
+              `the legacy ${writer} was started and its ${TIMESCALE_URL_VARIABLE} is not the platform's database: ${fixFor(TIMESCALE_URL_VARIABLE)}`,
             ]),
       ];
     });
-    if (elsewhere.length > 0) throw refusal(elsewhere);
+    if (elsewhere.length > 0) throw refusalError(elsewhere);
     return { at };
   },
-  async undo({ world, file, say, maybe, move, settings }) {
+  async undo({ world, file, say, optionalFact: maybe, move, settings }) {
     // Check reachability first: an unreachable Convex must not make the undo fail while legacy is stopped.
-    const gone = await world.target.answers().then(
+    const connectionError = await world.target.answers().then(
       () => undefined,
       (error: Error) => error.message,
     );
-    for (const writer of WRITERS) await world.host.stop(writer);
-    if (gone !== undefined) {
+    for (const writer of WRITER_PROCESSES) await world.host.stop(writer);
+    if (connectionError !== undefined) {
       say(
-        `the platform's Convex does not respond (${gone}): ` +
+        `the platform's Convex does not respond (${connectionError}): ` +
           `its data, including all writes since the thaw, was not exported and stays in place. ` +
           `Export it once it responds: gvfx data export --from nomad`,
       );
       return "left";
     }
     // Export the writes since the thaw: they exist only in the platform's Convex, which is about to be replaced.
-    const path = file(GIVEN_UP);
+    const path = file(DISCARDED_WRITES_FILE);
     const counts = await world.target.counts();
     await world.target.exportTo(path);
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw refusal([
+      throw refusalError([
         `${path}, the only copy of the writes since the thaw, is invalid: ` +
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
@@ -249,7 +257,7 @@ export const start: Step<"start"> = {
   },
 };
 
-export const writing: Step<"writing"> = {
+export const verifyWritesStep: Step<"writing"> = {
   id: "writing",
   title: "Verify that the worker writes to the platform's Convex",
   phase: "thaw",
@@ -260,7 +268,7 @@ export const writing: Step<"writing"> = {
     const isNew = (run: string | undefined): run is string => run !== undefined && run > (newestRun ?? "");
     const run = await pollUntil(() => world.target.newestRun(), isNew, {
       ms: settings.writesWithin.milliseconds,
-      everyMs: LOOK_EVERY_MS,
+      everyMs: POLL_INTERVAL_MS,
       clock: world.clock,
       signal,
     });
@@ -273,7 +281,7 @@ export const writing: Step<"writing"> = {
       .filter(([table, rows]) => counts[table] !== rows)
       .map(([table]) => table);
     if (left.length > 0)
-      throw refusal([
+      throw refusalError([
         `the worker writes to the platform's Convex, but another client still writes to legacy's (${left.join(", ")}). ` +
           `Each has rows that the other lacks; find that client, and point it at ${settings.convexUrl}`,
       ]);
@@ -281,18 +289,18 @@ export const writing: Step<"writing"> = {
   },
 };
 
-export const resumeTrading: Step<"resume-trading"> = {
+export const resumeTradingStep: Step<"resume-trading"> = {
   id: "resume-trading",
   title: "Restore the kill switch's state",
   phase: "thaw",
   async run(context) {
-    await killSwitchAsItWas(context);
+    await restoreKillSwitch(context);
     return {};
   },
 };
 
 /** Rewrites the evidence record in Consul, now that the freeze has ended and its duration is known. */
-export const record: Step<"record"> = {
+export const completeRecordStep: Step<"record"> = {
   id: "record",
   title: "Complete the record",
   phase: "thaw",

@@ -1,9 +1,9 @@
 /** Announces the start of a freeze to the receivers of the guardian's alerts, in the guardian's alert format. */
-import { needsToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/destination";
+import { needsAlertToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/alert-destination";
 import { request } from "../../../systems/http";
-import type { World } from "../world";
+import type { MoveWorld } from "../world";
 
-export function announcer({
+export function createAnnouncer({
   alerts,
   environment,
   readSecret,
@@ -18,14 +18,14 @@ export function announcer({
   readonly reach: (url: string) => string;
   readonly now: () => Date;
   readonly signal?: AbortSignal;
-}): World["announce"] {
+}): MoveWorld["announce"] {
   return async (message) => {
     try {
       const secrets = {
         ALERT_TOKEN: await readSecret("ALERT_TOKEN"),
         ALERT_URL: typeof alerts.destination === "string" ? undefined : await readSecret("ALERT_URL"),
       };
-      if (needsToken(alerts) && !secrets.ALERT_TOKEN) return "ALERT_TOKEN is not set";
+      if (needsAlertToken(alerts) && !secrets.ALERT_TOKEN) return "ALERT_TOKEN is not set";
       const alert = {
         source: "gvfx-data-move",
         environment,

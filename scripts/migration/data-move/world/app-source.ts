@@ -15,11 +15,11 @@ import type { Variables } from "../../../command/io";
 import type { AppSource } from "../world";
 import { refuseExampleHost } from "../../../systems/example-hosts";
 
-type Pinned = NonNullable<Environment["dataMove"]["app"]>;
+type PinnedApp = NonNullable<Environment["dataMove"]["app"]>;
 
-const SETTINGS = "convex.json";
+const CONVEX_CONFIG_FILE = "convex.json";
 /** Default folder of the Convex functions, used unless convex.json names another. */
-const FUNCTIONS = "convex/";
+const DEFAULT_FUNCTIONS_FOLDER = "convex/";
 
 export interface AppSourceOptions {
   /**
@@ -38,14 +38,16 @@ export interface AppSourceOptions {
  * Selects the source of the app's functions: a local checkout, a folder or a Git repository.
  * @throws Error if `checkout` is not a Git checkout
  */
-export async function appSource(
-  pinned: Pinned | undefined,
+export async function resolveAppSource(
+  pinned: PinnedApp | undefined,
   { checkout, cache, variables, signal }: AppSourceOptions,
 ): Promise<AppSource> {
-  const git = gitIn(variables, signal);
-  if (checkout !== undefined) return ofCheckout(pinned, resolve(checkout), git);
-  if (pinned === undefined) return UNKNOWN_APP;
-  return pinned.from === "folder" ? ofFolder(resolve(pinned.folder), pinned.folder) : ofRepository(pinned, cache, git);
+  const git = createGitRunner(variables, signal);
+  if (checkout !== undefined) return checkoutAppSource(pinned, resolve(checkout), git);
+  if (pinned === undefined) return UNCONFIGURED_APP_SOURCE;
+  return pinned.from === "folder"
+    ? folderAppSource(resolve(pinned.folder), pinned.folder)
+    : repositoryAppSource(pinned, cache, git);
 }
 
 /**
@@ -59,11 +61,11 @@ const refuseUnknownApp = (): Promise<never> =>
         'Fix: pass --app-source with a checkout of the app, or set dataMove.app = { from: "repository", repository, revision }',
     ),
   );
-const UNKNOWN_APP: AppSource = { name: "unknown", check: refuseUnknownApp, place: refuseUnknownApp };
+const UNCONFIGURED_APP_SOURCE: AppSource = { name: "unknown", check: refuseUnknownApp, place: refuseUnknownApp };
 
-type Git = (args: readonly string[]) => Promise<string>;
+type GitRunner = (args: readonly string[]) => Promise<string>;
 
-function gitIn(variables: Variables, signal: AbortSignal | undefined): Git {
+function createGitRunner(variables: Variables, signal: AbortSignal | undefined): GitRunner {
   return async (args) => {
     try {
       // Disable git's password prompt, since the command runs non-interactively.
@@ -88,7 +90,7 @@ function gitIn(variables: Variables, signal: AbortSignal | undefined): Git {
   };
 }
 
-async function ofCheckout(pinned: Pinned | undefined, folder: string, git: Git): Promise<AppSource> {
+async function checkoutAppSource(pinned: PinnedApp | undefined, folder: string, git: GitRunner): Promise<AppSource> {
   const revision =
     pinned?.from === "repository"
       ? pinned.revision
@@ -107,39 +109,47 @@ async function ofCheckout(pinned: Pinned | undefined, folder: string, git: Git):
           `${folder} does not have the commit ${revision} that the environment pins (dataMove.app.revision; ${error.message}); fetch it there: git -C ${folder} fetch origin ${revision}`,
         );
       });
-      const changed = await git(["-C", folder, "status", "--porcelain", "--", FUNCTIONS, SETTINGS]);
+      const changed = await git([
+        "-C",
+        folder,
+        "status",
+        "--porcelain",
+        "--",
+        DEFAULT_FUNCTIONS_FOLDER,
+        CONVEX_CONFIG_FILE,
+      ]);
       if (changed !== "")
         throw new Error(
-          `${folder} has changes in ${FUNCTIONS} or ${SETTINGS} that are not committed, and would not be deployed:\n${changed}\nCommit them and pin that commit, or discard them`,
+          `${folder} has changes in ${DEFAULT_FUNCTIONS_FOLDER} or ${CONVEX_CONFIG_FILE} that are not committed, and would not be deployed:\n${changed}\nCommit them and pin that commit, or discard them`,
         );
-      await functionsOf(git, folder, revision);
+      await listDeployPaths(git, folder, revision);
     },
-    place: (to) => extract(git, folder, revision, to),
+    place: (to) => extractFunctions(git, folder, revision, to),
   };
 }
 
-function ofRepository(
-  { repository, revision }: Extract<Pinned, { from: "repository" }>,
+function repositoryAppSource(
+  { repository, revision }: Extract<PinnedApp, { from: "repository" }>,
   cache: string,
-  git: Git,
+  git: GitRunner,
 ): AppSource {
-  const ready = async (): Promise<void> => {
+  const ensureFetched = async (): Promise<void> => {
     if (!existsSync(join(cache, "HEAD"))) {
       await mkdir(cache, { recursive: true, mode: 0o700 });
       await git(["init", "--quiet", "--bare", cache]);
     }
-    const has = (): Promise<boolean> =>
+    const hasCommit = (): Promise<boolean> =>
       git(["-C", cache, "cat-file", "-e", `${revision}^{commit}`]).then(
         () => true,
         () => false,
       );
-    if (await has()) return;
+    if (await hasCommit()) return;
     refuseExampleHost(repository);
     // Some Git servers refuse to fetch a commit by id, so fall back to fetching all branches.
     await git(["-C", cache, "fetch", "--quiet", "--depth", "1", repository, revision]).catch(() =>
       git(["-C", cache, "fetch", "--quiet", repository, "+refs/heads/*:refs/heads/*"]),
     );
-    if (!(await has()))
+    if (!(await hasCommit()))
       throw new Error(
         `${repository} has no commit ${revision} on any branch (dataMove.app.revision); push it, or pin another`,
       );
@@ -147,27 +157,27 @@ function ofRepository(
   return {
     name: `${revision} of ${repository}`,
     async check() {
-      await ready().catch((error: Error) => {
+      await ensureFetched().catch((error: Error) => {
         throw new Error(`${error.message}. A local checkout also works: --app-source FOLDER`);
       });
-      await functionsOf(git, cache, revision);
+      await listDeployPaths(git, cache, revision);
     },
     place: async (to) => {
-      await ready();
-      await extract(git, cache, revision, to);
+      await ensureFetched();
+      await extractFunctions(git, cache, revision, to);
     },
   };
 }
 
-function ofFolder(folder: string, name: string): AppSource {
+function folderAppSource(folder: string, name: string): AppSource {
   return {
     name: `${name} of this repository`,
     async check() {
-      if (!existsSync(join(folder, FUNCTIONS)))
+      if (!existsSync(join(folder, DEFAULT_FUNCTIONS_FOLDER)))
         throw new ProblemError(
           "no-functions",
           { folder },
-          `${folder} has no folder ${FUNCTIONS} with Convex functions (dataMove.app.folder)`,
+          `${folder} has no folder ${DEFAULT_FUNCTIONS_FOLDER} with Convex functions (dataMove.app.folder)`,
         );
     },
     async place(to) {
@@ -177,28 +187,31 @@ function ofFolder(folder: string, name: string): AppSource {
   };
 }
 
-const settingsSchema = z.object({ functions: z.string().optional() });
+const convexConfigSchema = z.object({ functions: z.string().optional() });
 
 /** Returns the repository paths that a Convex deploy needs: the functions folder and, if present, convex.json. */
-async function functionsOf(git: Git, repository: string, revision: string): Promise<string[]> {
+async function listDeployPaths(git: GitRunner, repository: string, revision: string): Promise<string[]> {
   const at = (path: string): Promise<string> =>
     git(["-C", repository, "ls-tree", "--name-only", revision, "--", path.replace(/\/$/, "")]);
   const settings =
-    (await at(SETTINGS)) === ""
+    (await at(CONVEX_CONFIG_FILE)) === ""
       ? undefined
-      : parseJson(await git(["-C", repository, "show", `${revision}:${SETTINGS}`]));
-  const functions = settings === undefined ? FUNCTIONS : (settingsSchema.parse(settings).functions ?? FUNCTIONS);
+      : parseJson(await git(["-C", repository, "show", `${revision}:${CONVEX_CONFIG_FILE}`]));
+  const functions =
+    settings === undefined
+      ? DEFAULT_FUNCTIONS_FOLDER
+      : (convexConfigSchema.parse(settings).functions ?? DEFAULT_FUNCTIONS_FOLDER);
   if ((await at(functions)) === "")
     throw new ProblemError(
       "no-functions",
       { revision },
       `the commit ${revision} has no folder ${functions} with Convex functions: it is not a commit of the app`,
     );
-  return [functions, ...(settings === undefined ? [] : [SETTINGS])];
+  return [functions, ...(settings === undefined ? [] : [CONVEX_CONFIG_FILE])];
 }
 
-async function extract(git: Git, repository: string, revision: string, to: string): Promise<void> {
-  const paths = await functionsOf(git, repository, revision);
+async function extractFunctions(git: GitRunner, repository: string, revision: string, to: string): Promise<void> {
+  const paths = await listDeployPaths(git, repository, revision);
   await rm(to, { recursive: true, force: true });
   await mkdir(to, { recursive: true, mode: 0o700 });
   const archive = join(to, "source.tar");

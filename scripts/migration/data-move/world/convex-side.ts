@@ -4,32 +4,32 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Progress } from "../../../command/progress";
 import { openSnapshot } from "../../../data/snapshot/open";
-import { validateAgainst } from "../../../data/convex/against";
+import { compareWithInstance } from "../../../data/convex/comparison";
 import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningRuns, RUNS_TABLE } from "../../../data/convex/runs";
-import type { OpenedSide } from "../../../data/convex/sides";
-import { estimateBytes } from "../../../data/convex/size";
+import type { ConvexClients } from "../../../data/convex/sides";
+import { estimateSnapshotBytes } from "../../../data/convex/size";
 import type { ConvexSide } from "../world";
-import type { CheckSnapshot } from "./checked-snapshots";
+import type { SnapshotValidator } from "./snapshot-validator";
 
 /**
  * Poll interval for a running import. Importing a GiB takes minutes, and Convex updates the progress every few seconds.
  */
-const LOOK_EVERY_MS = 1_000;
+const IMPORT_POLL_INTERVAL_MS = 1_000;
 
 export interface ConvexSideOptions {
   /** Folder that records uploads, so that an interrupted upload can resume. */
   readonly recordFolder: string;
   readonly criticalTables: readonly string[];
-  readonly check: CheckSnapshot;
+  readonly check: SnapshotValidator;
   readonly progress: Progress;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
 }
 
-export function convexSide(
-  { instance, cli }: OpenedSide,
+export function createConvexSide(
+  { instance, cli }: ConvexClients,
   { recordFolder, criticalTables, check, progress, say, signal }: ConvexSideOptions,
 ): ConvexSide {
   const { side, address } = instance.access;
@@ -42,7 +42,7 @@ export function convexSide(
       await instance.tables();
     },
     counts: async () => new Map([...(await instance.counts())].filter(([, rows]) => rows > 0)),
-    bytes: (counts) => estimateBytes(instance, counts),
+    bytes: (counts) => estimateSnapshotBytes(instance, counts),
     imports: async () =>
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {
@@ -65,7 +65,7 @@ export function convexSide(
         throw new Error(
           `${file} is no longer valid (${report.problems[0].place}: ${report.problems[0].what}), although it was when written. Fix: check this machine's disk`,
         );
-      await othersImport(file);
+      await waitForOtherImport(file);
       await importSnapshot(instance, report, {
         recordFolder: join(recordFolder, basename(dirname(file)), basename(file)),
         progress,
@@ -86,7 +86,11 @@ export function convexSide(
       const report = await check(file);
       const snapshot = await openSnapshot(file);
       try {
-        const { problems } = await validateAgainst(report, snapshot, instance, { criticalTables, progress, signal });
+        const { problems } = await compareWithInstance(report, snapshot, instance, {
+          criticalTables,
+          progress,
+          signal,
+        });
         return problems.map(({ place, what, more }) => `${place}: ${what}${more ? `, and ${more} more like it` : ""}`);
       } finally {
         await snapshot.close();
@@ -98,12 +102,12 @@ export function convexSide(
    * Waits for an import that a killed command left running, because concurrent imports would mix their data. Does not
    * wait for the move's own import of legacy.zip, which `importSnapshot` resumes.
    */
-  async function othersImport(file: string): Promise<void> {
+  async function waitForOtherImport(file: string): Promise<void> {
     const running = async (): Promise<boolean> =>
       (await instance.imports()).some(({ state }) => state === "in_progress");
     if (basename(file) === "legacy.zip" || !(await running())) return;
     const step = progress.step(`wait for an import that runs at ${side} already`);
-    while (await running()) await pause(LOOK_EVERY_MS, undefined, { signal });
+    while (await running()) await pause(IMPORT_POLL_INTERVAL_MS, undefined, { signal });
     step.done();
   }
 }

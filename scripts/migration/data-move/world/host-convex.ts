@@ -3,19 +3,23 @@
  */
 import { z } from "zod";
 import { parseJson } from "../../../command/json";
-import type { World } from "../world";
-import { FUNCTIONS, checkoutRunner } from "../../../systems/legacy/shell";
+import type { MoveWorld } from "../world";
+import { BASE_SHELL_FUNCTIONS, checkoutRunner } from "../../../systems/legacy/shell";
 import { functionUrl } from "../../../systems/convex/functions";
 
 /** Request body that lists Convex's imports: the same query as in `ConvexInstance.imports`. */
-const QUESTION = JSON.stringify({ path: "_system/cli/queryImport:list", args: [{}], format: "convex_encoded_json" });
+const LIST_IMPORTS_QUERY = JSON.stringify({
+  path: "_system/cli/queryImport:list",
+  args: [{}],
+  format: "convex_encoded_json",
+});
 /**
  * Timeout for the curl request. A Convex backend that has just started responds slowly, and serves no users in the
  * meantime.
  */
-const WITHIN_SECONDS = 30;
+const CURL_TIMEOUT_SECONDS = 30;
 
-const answerSchema = z.object({
+const importsResponseSchema = z.object({
   status: z.literal("success"),
   value: z.array(z.object({ _id: z.string(), state: z.object({ state: z.string() }) })),
 });
@@ -31,17 +35,17 @@ export interface HostConvexOptions {
   readonly run: (script: string) => Promise<readonly string[]>;
 }
 
-export function importsFromHost({ checkout, adminKey, run }: HostConvexOptions): World["importsFromHost"] {
+export function createHostImportsReader({ checkout, adminKey, run }: HostConvexOptions): MoveWorld["importsFromHost"] {
   return async (url) => {
-    const lines = await checkoutRunner(run, checkout)(askScript(url, await adminKey()));
-    const word = lines.find((line) => line.startsWith("answer "))?.slice("answer ".length) ?? "";
-    const text = Buffer.from(word, "base64").toString("utf8");
+    const lines = await checkoutRunner(run, checkout)(listImportsScript(url, await adminKey()));
+    const encoded = lines.find((line) => line.startsWith("answer "))?.slice("answer ".length) ?? "";
+    const text = Buffer.from(encoded, "base64").toString("utf8");
     const [body, status] = [text.slice(0, text.lastIndexOf("\n")), text.slice(text.lastIndexOf("\n") + 1)];
     if (status === "401" || status === "403")
       throw new Error(
         `from the legacy host, ${url} rejects the platform's admin key (status ${status}): it is a different Convex`,
       );
-    const answer = answerSchema.safeParse(parseJson(body));
+    const answer = importsResponseSchema.safeParse(parseJson(body));
     if (status !== "200" || !answer.success)
       throw new Error(
         `from the legacy host, ${url} responds with status ${status || "none"}, and not like Convex: another service listens there`,
@@ -54,17 +58,17 @@ export function importsFromHost({ checkout, adminKey, run }: HostConvexOptions):
  * Returns a script that queries Convex's imports and prints "answer <base64>". The encoded text is the response body,
  * followed by a line with the HTTP status.
  */
-function askScript(url: string, key: string): string {
-  return `${FUNCTIONS}
-answer=$(curl -sS -m ${WITHIN_SECONDS} -w '\\n%{http_code}' -K - <<'GVFX_END_OF_CURL'
-url = ${inCurl(functionUrl(url, "query"))}
+function listImportsScript(url: string, key: string): string {
+  return `${BASE_SHELL_FUNCTIONS}
+answer=$(curl -sS -m ${CURL_TIMEOUT_SECONDS} -w '\\n%{http_code}' -K - <<'GVFX_END_OF_CURL'
+url = ${quoteForCurlConfig(functionUrl(url, "query"))}
 header = "content-type: application/json"
-header = ${inCurl(`authorization: Convex ${key}`)}
-data = ${inCurl(QUESTION)}
+header = ${quoteForCurlConfig(`authorization: Convex ${key}`)}
+data = ${quoteForCurlConfig(LIST_IMPORTS_QUERY)}
 GVFX_END_OF_CURL
 ) || exit 1
 echo "answer $(field "$answer")"`;
 }
 
 /** Quotes a value for a curl config file. */
-const inCurl = (text: string): string => `"${text.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
+const quoteForCurlConfig = (text: string): string => `"${text.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;

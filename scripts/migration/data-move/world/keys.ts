@@ -3,26 +3,26 @@
  * move's evidence.
  */
 import type { KvPaths } from "../../../../contracts/kv";
-import { findHalt, parseRecord } from "../../../../runtime/guardian/halt-record";
+import { findActiveHalt, parseHaltRecord } from "../../../../runtime/guardian/halt-record";
 import { AccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
-import { findUnwritableKeys } from "../../key-rights";
-import type { Evidence, Keys } from "../world";
+import { findUnwritableKeys } from "../../key-permissions";
+import type { MoveEvidence, MoveConsulKeys } from "../world";
 
 /** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
-export const GATE = "data-move";
+export const DATA_MOVE_GATE = "data-move";
 
 /**
  * Creates a client for the data move's Consul keys.
  * @param addresses one or more Consul servers; each request goes to the first that responds
  */
-export function consulKeys(
+export function createMoveConsulKeys(
   addresses: readonly string[],
   token: string,
   paths: Pick<KvPaths, "workerOwner" | "traffic" | "tradingHalt" | "evidence">,
   transport: TransportOptions = {},
-): Omit<Keys, "hold" | "end"> {
-  const [verdictKey, recordKey] = [`${paths.evidence}/${GATE}`, `${paths.evidence}/${GATE}.record`];
+): Omit<MoveConsulKeys, "hold" | "end"> {
+  const [verdictKey, recordKey] = [`${paths.evidence}/${DATA_MOVE_GATE}`, `${paths.evidence}/${DATA_MOVE_GATE}.record`];
   const kv = new ConsulCluster(addresses, token, transport);
   const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;
   return {
@@ -36,14 +36,15 @@ export function consulKeys(
         if (!(error instanceof AccessDenied)) throw error;
         return undefined;
       });
-      return findHalt(parseRecord(value), []);
+      return findActiveHalt(parseHaltRecord(value), []);
     },
-    async evidence(): Promise<Evidence> {
+    async evidence(): Promise<MoveEvidence> {
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };
     },
     unwritable: () => findUnwritableKeys(kv, [verdictKey, recordKey]),
     // Write both keys atomically, so that a verdict is never paired with another move's record.
-    setEvidence: ({ verdict, record }) => kv.writeAll(paths.evidence, { [GATE]: verdict, [`${GATE}.record`]: record }),
+    setEvidence: ({ verdict, record }) =>
+      kv.writeAll(paths.evidence, { [DATA_MOVE_GATE]: verdict, [`${DATA_MOVE_GATE}.record`]: record }),
   };
 }

@@ -12,9 +12,9 @@ export interface ExtensionObjects {
 /**
  * Extended regular expression that matches pg_dump's statements for the triggers that Timescale adds to a hypertable.
  */
-export const EXTENSION_TRIGGER = "^CREATE TRIGGER .* EXECUTE FUNCTION _timescaledb_(internal|functions)\\.";
+export const EXTENSION_TRIGGER_PATTERN = "^CREATE TRIGGER .* EXECUTE FUNCTION _timescaledb_(internal|functions)\\.";
 
-export const literal = (text: string): string => `'${text.replaceAll("'", "''")}'`;
+export const quoteSqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
 /**
  * Lists the objects that depend on Timescale, with schema-qualified, quoted names.
@@ -26,11 +26,13 @@ export async function readExtensionObjects(
 ): Promise<ExtensionObjects> {
   if ((await query("SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")).length === 0)
     return { hypertables: [], views: [], leftBehind: [] };
-  const rows = (await query(objectsSql(literal(schema)))).map((line) => JSON.parse(line) as [string, string, string]);
-  const named = (...kinds: string[]) => rows.filter(([kind]) => kinds.includes(kind));
+  const rows = (await query(extensionObjectsSql(quoteSqlLiteral(schema)))).map(
+    (line) => JSON.parse(line) as [string, string, string],
+  );
+  const rowsOfKind = (...kinds: string[]) => rows.filter(([kind]) => kinds.includes(kind));
   return {
-    hypertables: named("hypertable").map(([, name, columns]) => ({ name, columns })),
-    views: named("continuous aggregate", "view").map(([, name]) => name),
+    hypertables: rowsOfKind("hypertable").map(([, name, columns]) => ({ name, columns })),
+    views: rowsOfKind("continuous aggregate", "view").map(([, name]) => name),
     leftBehind: rows.filter(([kind]) => kind !== "hypertable").map((row) => row.filter(Boolean).join(" ")),
   };
 }
@@ -39,7 +41,7 @@ export async function readExtensionObjects(
  * Returns the query that lists Timescale-dependent objects as JSON arrays of kind, name and detail. Skips job ids below
  * 1000, which are the extension's internal jobs, such as telemetry.
  */
-const objectsSql = (schema: string): string => `
+const extensionObjectsSql = (schema: string): string => `
 WITH RECURSIVE aggregates AS (
   SELECT format('%I.%I', view_schema, view_name)::regclass::oid AS oid FROM timescaledb_information.continuous_aggregates
 ), uses AS (

@@ -5,22 +5,23 @@
 import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import type { Side } from "../../../systems/sides";
-import type { Timescale } from "../world";
+import type { TimescaleMover } from "../world";
 import { checkoutRunner, type ScriptRunner } from "../../../systems/legacy/shell";
-import { PSQL, exportConnection, inBash, psqlScript, libpqVariables } from "../../../systems/legacy/psql";
-import { EXTENSION_TRIGGER, literal, readExtensionObjects } from "./timescale-extension";
+import { PSQL_COMMAND, libpqExportCommand, wrapInBash, psqlScript, libpqVariables } from "../../../systems/legacy/psql";
+import { EXTENSION_TRIGGER_PATTERN, quoteSqlLiteral, readExtensionObjects } from "./timescale-extension";
 
-type Named = NonNullable<Environment["dataMove"]["timescale"]>;
-const PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
+type TimescaleSettings = NonNullable<Environment["dataMove"]["timescale"]>;
+const REQUIRED_PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
 /**
  * Postgres `lock_timeout` for the copy. It is limited because the platform API's queries queue behind a statement that
  * waits for a lock.
  */
 const LOCK_TIMEOUT = "30s";
-const INSTALL_CLIENT = "apt-get install postgresql-client-17; on macOS: brew install libpq && brew link --force libpq";
+const INSTALL_CLIENT_HINT =
+  "apt-get install postgresql-client-17; on macOS: brew install libpq && brew link --force libpq";
 
 export interface TimescaleOptions {
-  readonly named: Named;
+  readonly settings: TimescaleSettings;
   readonly checkout: string;
   /** Returns the legacy processes' TIMESCALE_URL. */
   readonly sourceUrl: () => Promise<string | undefined>;
@@ -33,13 +34,19 @@ export interface TimescaleOptions {
   readonly run: ScriptRunner;
 }
 
-export function timescale({ named, checkout, sourceUrl, targetUrl, run }: TimescaleOptions): Timescale {
-  const bash = (body: string): Promise<readonly string[]> => checkoutRunner(run, checkout)(inBash(body));
+export function createTimescaleMover({
+  settings: named,
+  checkout,
+  sourceUrl,
+  targetUrl,
+  run,
+}: TimescaleOptions): TimescaleMover {
+  const bash = (body: string): Promise<readonly string[]> => checkoutRunner(run, checkout)(wrapInBash(body));
   const source = async (): Promise<string> => libpqVariables((await sourceUrl()) ?? "");
   const target = async (): Promise<string> => libpqVariables(await targetUrl());
   const psql = async (side: Side, sql: string): Promise<readonly string[]> =>
     bash(psqlScript(side === "legacy" ? await source() : await target(), sql));
-  const tables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${literal(named.schema)} AND c.relkind IN ('r', 'p') AND NOT c.relispartition`;
+  const tables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${quoteSqlLiteral(named.schema)} AND c.relkind IN ('r', 'p') AND NOT c.relispartition`;
   const clear = async (): Promise<void> =>
     void (await psql(
       "nomad",
@@ -50,8 +57,8 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
    * Returns SQL that drops the target's tables that the copy recreates, and truncates the rest. Those must remain,
    * because a running API creates its tables only once, and fails without them.
    */
-  const makeRoomSql = async (): Promise<string> => {
-    const copied = `ARRAY[${(await psql("legacy", `SELECT c.relname FROM ${tables}`)).map(literal).join(", ")}]::name[]`;
+  const clearTargetSql = async (): Promise<string> => {
+    const copied = `ARRAY[${(await psql("legacy", `SELECT c.relname FROM ${tables}`)).map(quoteSqlLiteral).join(", ")}]::name[]`;
     const verb = `CASE WHEN c.relname = ANY (${copied}) THEN 'DROP TABLE IF EXISTS' ELSE 'TRUNCATE' END`;
     return `SELECT format('%s %I.%I CASCADE', ${verb}, n.nspname, c.relname) FROM ${tables} ORDER BY 1 DESC \\gexec`;
   };
@@ -60,10 +67,10 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
    * creates the tables without rows, and rolls back.
    */
   const transfer = async (mode: "copy" | "rehearsal"): Promise<void> => {
-    const [from, to, makeRoom, { hypertables, views }] = await Promise.all([
+    const [from, to, clearTarget, { hypertables, views }] = await Promise.all([
       source(),
       target(),
-      makeRoomSql(),
+      clearTargetSql(),
       extensionObjects(),
     ]);
     const print = (sql: string): string => `printf '%s\\n' ${quoted(sql)}`;
@@ -79,19 +86,19 @@ export function timescale({ named, checkout, sourceUrl, targetUrl, run }: Timesc
       // Copy each hypertable with a SELECT, which reads all of its chunks, including compressed ones.
       ...hypertables.flatMap(({ name, columns }) => [
         print(`COPY ${name} (${columns}) FROM stdin;`),
-        `${PSQL} -c ${quoted(`COPY (SELECT ${columns} FROM ${name}) TO STDOUT`)}`,
+        `${PSQL_COMMAND} -c ${quoted(`COPY (SELECT ${columns} FROM ${name}) TO STDOUT`)}`,
         print("\\."),
       ]),
     ];
     // Export the credentials in subshells: as arguments of `env`, they would be visible in the process list.
     await bash(`(
-${exportConnection(from)}
-${print(`BEGIN; SET client_min_messages = error; SET lock_timeout = '${LOCK_TIMEOUT}';\n${makeRoom}`)}
+${libpqExportCommand(from)}
+${print(`BEGIN; SET client_min_messages = error; SET lock_timeout = '${LOCK_TIMEOUT}';\n${clearTarget}`)}
 ${dump} --section=pre-data
 ${mode === "copy" ? rows.join("\n") : ""}
-${dump} --section=post-data | LC_ALL=C grep -avE ${quoted(EXTENSION_TRIGGER)}
+${dump} --section=post-data | LC_ALL=C grep -avE ${quoted(EXTENSION_TRIGGER_PATTERN)}
 ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
-) </dev/null | (${exportConnection(to)}; exec ${PSQL} >/dev/null)`);
+) </dev/null | (${libpqExportCommand(to)}; exec ${PSQL_COMMAND} >/dev/null)`);
   };
   const rehearse = async (): Promise<string[]> => {
     const [[client], ...servers] = await Promise.all([
@@ -101,7 +108,9 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
     // pg_dump must support both servers' versions, because it also backs up the target for an undo.
     const needed = Math.max(...servers.map(([version]) => majorVersion(version)));
     if (!(majorVersion(client) >= needed))
-      return [`the legacy host has ${client}, which cannot dump a server of version ${needed}. Fix: ${INSTALL_CLIENT}`];
+      return [
+        `the legacy host has ${client}, which cannot dump a server of version ${needed}. Fix: ${INSTALL_CLIENT_HINT}`,
+      ];
     return transfer("rehearsal").then(
       () => [],
       (error: Error) => [
@@ -116,8 +125,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
     async check(replace) {
       const problems: string[] = [];
       const url = await sourceUrl();
-      const said = url !== undefined && URL.canParse(url) ? new URL(url) : undefined;
-      const found = said && `${said.hostname}:${said.port || 5432}/${said.pathname.slice(1)}`;
+      const parsedUrl = url !== undefined && URL.canParse(url) ? new URL(url) : undefined;
+      const found = parsedUrl && `${parsedUrl.hostname}:${parsedUrl.port || 5432}/${parsedUrl.pathname.slice(1)}`;
       const wanted = `${named.host}:${named.port}/${named.database}`;
       if (found !== wanted)
         return [
@@ -126,16 +135,16 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
             `Fix: correct the one that is wrong`,
         ];
       const missing = await bash(
-        `for program in ${PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "$program"; done`,
+        `for program in ${REQUIRED_PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "$program"; done`,
       );
       if (missing.length > 0)
         return [
-          `the login shell on the legacy host does not find ${missing.join(" and ")}, which move${missing.length > 1 ? "" : "s"} the database of TIMESCALE_URL. Fix: ${INSTALL_CLIENT}`,
+          `the login shell on the legacy host does not find ${missing.join(" and ")}, which move${missing.length > 1 ? "" : "s"} the database of TIMESCALE_URL. Fix: ${INSTALL_CLIENT_HINT}`,
         ];
       // Read the secret outside `queryOrReport`, so that a secret store failure is not reported as an unreachable
       // database.
       await targetUrl();
-      const ask = async (side: Side, sql: string, what: string): Promise<readonly string[]> =>
+      const queryOrReport = async (side: Side, sql: string, what: string): Promise<readonly string[]> =>
         psql(side, sql).catch((error: Error) => {
           problems.push(
             `the ${what} is unreachable from the legacy host (${error.message}). ` +
@@ -143,9 +152,9 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
           );
           return [];
         });
-      const unreadable = await ask(
+      const unreadable = await queryOrReport(
         "legacy",
-        `SELECT c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${literal(named.schema)} AND c.relkind IN ('r', 'p', 'S') AND NOT has_table_privilege(c.oid, 'SELECT') ORDER BY 1`,
+        `SELECT c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${quoteSqlLiteral(named.schema)} AND c.relkind IN ('r', 'p', 'S') AND NOT has_table_privilege(c.oid, 'SELECT') ORDER BY 1`,
         "database of TIMESCALE_URL",
       );
       if (unreadable.length > 0)
@@ -153,15 +162,15 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
           `the user of TIMESCALE_URL may not read ${unreadable.join(", ")}, so the copy would fail. Fix: GRANT SELECT on them to that user`,
         );
       // Only tables with rows are a conflict: the platform's app creates empty tables at startup.
-      const there = await ask(
+      const nonEmptyTables = await queryOrReport(
         "nomad",
         `SELECT format('SELECT %L WHERE EXISTS (SELECT FROM %I.%I)', c.relname, n.nspname, c.relname) FROM ${tables} ORDER BY 1 \\gexec`,
         "platform's database",
       );
       if (problems.length === 0) problems.push(...(await rehearse()));
-      if (there.length > 0 && !replace)
+      if (nonEmptyTables.length > 0 && !replace)
         problems.push(
-          `the schema ${named.schema} of the platform's database already has rows (${there.slice(0, 3).join(", ")}${there.length > 3 ? `, ${there.length - 3} more tables` : ""}), which the copy would replace. To replace them (they are backed up on the legacy host first): --replace-everything`,
+          `the schema ${named.schema} of the platform's database already has rows (${nonEmptyTables.slice(0, 3).join(", ")}${nonEmptyTables.length > 3 ? `, ${nonEmptyTables.length - 3} more tables` : ""}), which the copy would replace. To replace them (they are backed up on the legacy host first): --replace-everything`,
         );
       return problems;
     },
@@ -169,7 +178,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       // Include `_timescaledb_internal`: a hypertable stores its rows in chunk tables in that schema.
       const [bytes] = await psql(
         "legacy",
-        `SELECT coalesce(sum(pg_table_size(c.oid)), 0) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname IN (${literal(named.schema)}, '_timescaledb_internal') AND c.relkind = 'r'`,
+        `SELECT coalesce(sum(pg_table_size(c.oid)), 0) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname IN (${quoteSqlLiteral(named.schema)}, '_timescaledb_internal') AND c.relkind = 'r'`,
       );
       if (!/^\d+$/.test(bytes ?? "")) throw new Error("psql did not print the size of the database of TIMESCALE_URL");
       return Number(bytes);

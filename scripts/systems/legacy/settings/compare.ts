@@ -7,17 +7,17 @@ import { SECRETS } from "../../../../contracts/secrets";
 import type { AppService } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { marketsSchema } from "../../../../environments/schema/platform";
-import { TUNING_SERVICE, tuningErrors } from "../../../../environments/schema/tuning-checks";
+import { SERVICE_BY_TUNING_SECTION, tuningErrors } from "../../../../environments/schema/tuning-checks";
 import { looksSecret } from "./secret-values";
 
 export type Variables = Readonly<Record<string, string>>;
 export type PlatformSettings = Pick<Environment, "tuning" | "markets"> & {
   readonly legacy: Pick<Environment["legacy"], "acceptedDifferences">;
 };
-type Section = keyof Environment["tuning"];
+type TuningSection = keyof Environment["tuning"];
 
 /** Why legacy's value cannot be copied to the environment file. */
-export type Obstacle = "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "fixed" | "derived" | "unset";
+export type CopyObstacle = "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "fixed" | "derived" | "unset";
 
 /**
  * A setting that differs between legacy and the platform. Safe to print and store: values that look like secrets are
@@ -34,7 +34,7 @@ export interface SettingDifference {
   readonly legacy?: string | null;
   readonly platform?: string | null;
   /** Why the legacy value cannot be copied into `fields`; omitted if it can. */
-  readonly obstacle?: Obstacle;
+  readonly obstacle?: CopyObstacle;
 }
 
 /** Keys that the platform deliberately overrides: addresses, ports, pool sizes and the runtime's mode. */
@@ -53,20 +53,20 @@ const REPLACED_KEYS: ReadonlySet<string> = new Set([
   "NOMAD_ALLOC_INDEX",
 ]);
 
-const SWITCHES = Object.values(STORE_SWITCHES);
+const STORE_SWITCH_KEYS = Object.values(STORE_SWITCHES);
 
 /**
  * Keys that are compared only if legacy sets them. The app's defaults for the first two would end training after 15 s
  * and allow any origin. The data move compares the store switches with those of the running processes.
  */
-const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...SWITCHES]);
+const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...STORE_SWITCH_KEYS]);
 
 /** Settings of Convex's CLI and of the lease program, which share the app's env files. */
 const TOOL_KEY = /^((NEXT_PUBLIC_)?CONVEX|WORKER_LEASE)_/;
 const MARKET_KEY = /^((NEXT_PUBLIC_)?MARKET_(GOLD|CRYPTO)|BINGX_MARKET_DATA)_PAIRS$/;
 const FILE_KEY = /(?<!HEALTH)_PATH$/;
 /** An unexpanded variable, an unmatched quote, an escape, or a character from a wrong encoding or a word processor. */
-const AMBIGUOUS = /\$[\w{(]|^["'`]|[\\\uFFFD\u201C\u201D\u2018\u2019\p{Cf}\p{Cc}]/u;
+const AMBIGUOUS_VALUE_PATTERN = /\$[\w{(]|^["'`]|[\\\uFFFD\u201C\u201D\u2018\u2019\p{Cf}\p{Cc}]/u;
 
 /**
  * Returns the differences that `legacy.acceptedDifferences` does not name.
@@ -89,9 +89,9 @@ function compareTuning(legacy: Variables, { tuning }: PlatformSettings): Setting
     const { key } = entry;
     if (entry.secret || REPLACED_KEYS.has(key) || MARKET_KEY.test(key)) continue;
     if (OPTIONAL_KEYS.has(key) && !(key in legacy)) continue;
-    for (const [section, service] of Object.entries(TUNING_SERVICE) as [Section, AppService][]) {
+    for (const [section, service] of Object.entries(SERVICE_BY_TUNING_SECTION) as [TuningSection, AppService][]) {
       if (!entry.services.includes(service)) continue;
-      const store = SWITCHES.find((name) => name === key);
+      const store = STORE_SWITCH_KEYS.find((name) => name === key);
       const before = effectiveValue(entry, legacy[key]);
       const after = effectiveValue(entry, store ? String(inPostgres(tuning[section], store)) : tuning[section][key]);
       if (before === after) continue;
@@ -119,9 +119,9 @@ function effectiveValue({ key, kind, default: fallback }: EnvEntry, written: str
   return (kind === "csv" ? splitList(value).join(",") : value) || fallback || null;
 }
 
-function findObstacle(entry: EnvEntry, service: AppService, value: string | null): Obstacle | undefined {
+function findObstacle(entry: EnvEntry, service: AppService, value: string | null): CopyObstacle | undefined {
   if (value === null) return "unset";
-  if (AMBIGUOUS.test(value)) return "ambiguous";
+  if (AMBIGUOUS_VALUE_PATTERN.test(value)) return "ambiguous";
   if (valueError(entry, value)) return "invalid";
   if (REFUSED_IN_PRODUCTION.includes(entry.key) && value !== "false") return "fixed";
   if (tuningErrors(service, entry.key, value)) return "fixed";
@@ -142,7 +142,7 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
     field: keyof typeof markets,
     before: readonly string[] | undefined,
     after: readonly string[],
-    otherwise?: Obstacle,
+    otherwise?: CopyObstacle,
   ): SettingDifference[] => {
     if (!before || before.map(spelled).join() === after.map(spelled).join()) return [];
     const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";

@@ -1,7 +1,7 @@
 /** Formats the differences between legacy's settings and the platform's, with the lines that remove them. */
-import type { Obstacle, SettingDifference } from "./compare";
+import type { CopyObstacle, SettingDifference } from "./compare";
 
-const ADVICE: Readonly<Record<Obstacle, string>> = {
+const ADVICE_BY_OBSTACLE: Readonly<Record<CopyObstacle, string>> = {
   unknown: "If the app needs it, add it to contracts/env-catalog.ts",
   secret:
     'It looks like a secret. If it is one, store it as one (CONTRIBUTING.md, "Add a secret"); otherwise copy it yourself',
@@ -32,7 +32,7 @@ function formatDifference({ key, fields, legacy, platform, obstacle }: SettingDi
     value === undefined ? "(not shown)" : value === null ? "unset" : JSON.stringify(value);
   return [
     `  ${key} (${fields.join(", ") || "not in the catalog"}): legacy ${show(legacy)}, platform ${show(platform)}`,
-    ...(obstacle ? [`    ${ADVICE[obstacle]}.`] : []),
+    ...(obstacle ? [`    ${ADVICE_BY_OBSTACLE[obstacle]}.`] : []),
   ];
 }
 

@@ -19,7 +19,7 @@ const SECRET_SHAPES: readonly RegExp[] = [
  * Minimum length of a secret to search for inside other values. A shorter one, such as "1", would match unrelated
  * values.
  */
-const SHORTEST_SEARCHED = 6;
+const MIN_SEARCHED_SECRET_LENGTH = 6;
 
 export function isSecretKey(key: string): boolean {
   return SECRETS.some(({ field }) => field === key) || SECRET_NAME.test(key);
@@ -35,7 +35,7 @@ export function looksSecret(key: string, value: string, siblings: Readonly<Recor
     SECRET_SHAPES.some((shape) => shape.test(value)) ||
     hasRandomText(value) ||
     Object.entries(siblings).some(
-      ([name, secret]) => isSecretKey(name) && secret.length >= SHORTEST_SEARCHED && value.includes(secret),
+      ([name, secret]) => isSecretKey(name) && secret.length >= MIN_SEARCHED_SECRET_LENGTH && value.includes(secret),
     )
   );
 }

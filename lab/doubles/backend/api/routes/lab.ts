@@ -1,5 +1,5 @@
 /** The health check and the API double's inspection routes. */
-import { invalid, objectBody, type Routes } from "../router";
+import { invalidRequestError, readObjectBody, type Routes } from "../router";
 
 export const labRoutes: Routes = {
   "GET /health": ({ api }) => ({ body: { status: "ok", double: "api", version: api.settings.version } }),
@@ -10,10 +10,10 @@ export const labRoutes: Routes = {
 
   // A write without side effects, for testing that a request is delivered exactly once.
   "POST /lab/echo": async (call) => {
-    const { id } = await objectBody(call);
+    const { id } = await readObjectBody(call);
     const counted = call.headers.get("x-request-id") ?? id;
     if (typeof counted !== "string" || counted === "")
-      throw invalid('an echo needs an id; send for example {"id":"load-1"} or the header x-request-id');
+      throw invalidRequestError('an echo needs an id; send for example {"id":"load-1"} or the header x-request-id');
     const { here, everywhere } = await call.api.received.count(counted, call.api.now());
     return { body: { id: counted, count: everywhere, here, instance: call.api.instance } };
   },

@@ -1,70 +1,78 @@
 /** Routes for the trading agent, its kill switch and orders. */
-import { pairNamed } from "../../pairs";
-import { eq, insert, rows, update, type Row } from "../../store";
-import { agentConfig, changeConfig, defaultConfig, executeTrade, reconcile, type AgentConfig } from "../../trading";
+import { findPair } from "../../pairs";
+import { equalsFilter, insertRow, queryRows, updateRows, type Row } from "../../store";
 import {
-  countOf,
-  invalid,
-  objectBody,
-  Refusal,
-  type Api,
-  type Call,
+  loadAgentConfig,
+  updateAgentConfig,
+  defaultAgentConfig,
+  executeTrade,
+  reconcileExecutions,
+  type AgentConfig,
+} from "../../trading";
+import {
+  readPositiveIntParam,
+  invalidRequestError,
+  readObjectBody,
+  HttpError,
+  type ApiContext,
+  type RouteRequest,
   type Handler,
   type Reply,
   type Routes,
 } from "../router";
-import { audit } from "./market";
+import { recordAuditEvent } from "./market";
 
-const AGENT = "gold-rl-agent";
+const AGENT_ID = "gold-rl-agent";
 /** The app's trading pass considers five signals. */
-const SIGNALS_OF_A_PASS = 5;
+const SIGNALS_PER_TRADING_PASS = 5;
 
-const configOf = ({ store, settings }: Api): Promise<AgentConfig> => agentConfig(store, settings.pairs);
-const change = ({ store, settings }: Api, changes: object): Promise<AgentConfig> =>
-  changeConfig(store, settings.pairs, changes);
+const getAgentConfig = ({ store, settings }: ApiContext): Promise<AgentConfig> =>
+  loadAgentConfig(store, settings.pairs);
+const patchAgentConfig = ({ store, settings }: ApiContext, changes: object): Promise<AgentConfig> =>
+  updateAgentConfig(store, settings.pairs, changes);
 
 /** Returns the result of `read`, or `fallback` if it fails or exceeds OPS_READ_TIMEOUT_MS, as the app does. */
-async function orElse<T>(api: Api, read: Promise<T>, instead: T): Promise<T> {
+async function readWithFallback<T>(api: ApiContext, read: Promise<T>, fallback: T): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise<never>((_, failed) => {
+  const timeout = new Promise<never>((_, failed) => {
     timer = setTimeout(
       () => failed(new Error(`no answer within ${api.settings.opsReadTimeoutMs} ms`)),
       api.settings.opsReadTimeoutMs,
     );
   });
   try {
-    return await Promise.race([read, late]);
+    return await Promise.race([read, timeout]);
   } catch (error) {
     api.log(`answered without the store: ${error instanceof Error ? error.message : String(error)}`);
-    return instead;
+    return fallback;
   } finally {
     clearTimeout(timer);
   }
 }
 
-const killSwitch = ({ kill_switch, kill_switch_reason }: AgentConfig): object => ({
+const killSwitchStatus = ({ kill_switch, kill_switch_reason }: AgentConfig): object => ({
   enabled: kill_switch,
   reason: kill_switch_reason ?? null,
 });
 
 const setKillSwitch: Handler = async (call) => {
-  const { enabled, reason } = await objectBody(call);
-  if (typeof enabled !== "boolean") throw invalid("enabled must be true or false");
-  const changed = await change(call.api, {
+  const { enabled, reason } = await readObjectBody(call);
+  if (typeof enabled !== "boolean") throw invalidRequestError("enabled must be true or false");
+  const changed = await patchAgentConfig(call.api, {
     kill_switch: enabled,
     kill_switch_reason: enabled && typeof reason === "string" ? reason : null,
   });
-  await audit(call, "kill_switch.update", "agent_config", { enabled, reason }, changed.id);
-  return { body: killSwitch(changed) };
+  await recordAuditEvent(call, "kill_switch.update", "agent_config", { enabled, reason }, changed.id);
+  return { body: killSwitchStatus(changed) };
 };
 
-const enable: Handler = async (call) => {
+const enableAgent: Handler = async (call) => {
   const { api } = call;
-  const config = await change(api, { enabled: true });
-  const signals = await rows(api.store, "signals", { newestBy: "generated_at", limit: SIGNALS_OF_A_PASS });
+  const config = await patchAgentConfig(api, { enabled: true });
+  const signals = await queryRows(api.store, "signals", { newestBy: "generated_at", limit: SIGNALS_PER_TRADING_PASS });
   const runResult = { status: "ok", executed: 0, rejected: 0 };
   for (const signal of signals) {
-    const pair = pairNamed(String(signal.pair ?? "XAUTUSDT"), api.settings.pairs) ?? api.settings.pairs[0];
+    const pair = findPair(String(signal.pair ?? "XAUTUSDT"), api.settings.pairs) ?? api.settings.pairs[0];
     const placed = await executeTrade(api.store, api.bingx, config, {
       pair,
       side: "long",
@@ -76,7 +84,7 @@ const enable: Handler = async (call) => {
     if (placed) runResult.executed += 1;
     else runResult.rejected += 1;
   }
-  await audit(call, "agent.enable", "agent", runResult, config.id);
+  await recordAuditEvent(call, "agent.enable", "agent", runResult, config.id);
   return { body: { config, runResult } };
 };
 
@@ -84,17 +92,17 @@ const enable: Handler = async (call) => {
  * Handles a decision request, which always trades: it buys if the last price is at or above the first candle's close,
  * and sells otherwise.
  */
-const decide: Handler = async (call) => {
+const handleDecision: Handler = async (call) => {
   const { api, params } = call;
-  const body = await objectBody(call);
+  const body = await readObjectBody(call);
   const market = body.market as { candles?: { close: number }[]; lastPrice?: number } | undefined;
-  if (!Array.isArray(market?.candles)) throw invalid("market.candles must be a list");
-  const config = await configOf(api);
-  const [run] = await rows(api.store, "agent_runs", { filters: [eq("id", params.runId)], limit: 1 });
-  const pair = pairNamed(String(run?.pair ?? body.pair ?? "XAUTUSDT"), api.settings.pairs) ?? api.settings.pairs[0];
+  if (!Array.isArray(market?.candles)) throw invalidRequestError("market.candles must be a list");
+  const config = await getAgentConfig(api);
+  const [run] = await queryRows(api.store, "agent_runs", { filters: [equalsFilter("id", params.runId)], limit: 1 });
+  const pair = findPair(String(run?.pair ?? body.pair ?? "XAUTUSDT"), api.settings.pairs) ?? api.settings.pairs[0];
   const first = market.candles[0]?.close ?? 0;
   const side = (market.lastPrice ?? market.candles.at(-1)?.close ?? 0) >= first ? "long" : "short";
-  const decision = await insert(api.store, "trade_decisions", {
+  const decision = await insertRow(api.store, "trade_decisions", {
     agent_run_id: params.runId,
     pair,
     decided_at: new Date(api.now()).toISOString(),
@@ -111,7 +119,13 @@ const decide: Handler = async (call) => {
     kind: "entry",
     agentRunId: params.runId,
   });
-  await audit(call, "rl_agent.decision", "agent_run", { client_order_id: trade.client_order_id }, params.runId);
+  await recordAuditEvent(
+    call,
+    "rl_agent.decision",
+    "agent_run",
+    { client_order_id: trade.client_order_id },
+    params.runId,
+  );
   return {
     body: {
       decision: { ...decision, action: side },
@@ -123,18 +137,18 @@ const decide: Handler = async (call) => {
   };
 };
 
-async function tradeOf({ api, params }: Call): Promise<Row> {
-  const [trade] = await rows(api.store, "trades", { filters: [eq("id", params.id)], limit: 1 });
-  if (!trade) throw new Refusal(404, { error: "Trade not found or unavailable." });
+async function requireTrade({ api, params }: RouteRequest): Promise<Row> {
+  const [trade] = await queryRows(api.store, "trades", { filters: [equalsFilter("id", params.id)], limit: 1 });
+  if (!trade) throw new HttpError(404, { error: "Trade not found or unavailable." });
   return trade;
 }
 
-const close: Handler = async (call) => {
+const closeTrade: Handler = async (call) => {
   const { api } = call;
-  const trade = await tradeOf(call);
+  const trade = await requireTrade(call);
   if (!["filled", "partial"].includes(String(trade.status))) throw new Error("Trade is not open for closing.");
-  const { quantity } = await objectBody(call);
-  const config = await configOf(api);
+  const { quantity } = await readObjectBody(call);
+  const config = await getAgentConfig(api);
   const side = trade.side === "long" ? "short" : "long";
   // The kill switch blocks opening a position, but not closing one.
   const { execution } = await executeTrade(
@@ -150,51 +164,51 @@ const close: Handler = async (call) => {
       agentRunId: null,
     },
   );
-  const [closed] = await update(api.store, "trades", [eq("id", trade.id)], {
+  const [closed] = await updateRows(api.store, "trades", [equalsFilter("id", trade.id)], {
     status: "closed",
     closed_at: new Date(api.now()).toISOString(),
   });
-  await audit(call, "trade.close", "trade", { execution_id: execution.id }, String(trade.id));
+  await recordAuditEvent(call, "trade.close", "trade", { execution_id: execution.id }, String(trade.id));
   return { body: { trade: closed, execution } };
 };
 
-const cancel: Handler = async (call) => {
+const cancelTrade: Handler = async (call) => {
   const { api } = call;
-  const trade = await tradeOf(call);
+  const trade = await requireTrade(call);
   if (!["placed", "partial"].includes(String(trade.status))) throw new Error("Trade is not open for cancellation.");
-  const [execution] = await rows(api.store, "trade_executions", {
-    filters: [eq("trade_id", trade.id)],
+  const [execution] = await queryRows(api.store, "trade_executions", {
+    filters: [equalsFilter("trade_id", trade.id)],
     newestBy: "executed_at",
     limit: 1,
   });
   if (!execution?.exchange_order_id) throw new Error("Unable to resolve exchange order id for cancellation.");
   await api.bingx.cancelOrder(String(trade.instrument), String(execution.exchange_order_id));
   const [[executed], [cancelled]] = await Promise.all([
-    update(api.store, "trade_executions", [eq("id", execution.id)], {
+    updateRows(api.store, "trade_executions", [equalsFilter("id", execution.id)], {
       status: "cancelled",
       reconciliation_status: "ok",
     }),
-    update(api.store, "trades", [eq("id", trade.id)], { status: "cancelled" }),
+    updateRows(api.store, "trades", [equalsFilter("id", trade.id)], { status: "cancelled" }),
   ]);
-  await audit(call, "trade.cancel", "trade", { execution_id: execution.id }, String(trade.id));
+  await recordAuditEvent(call, "trade.cancel", "trade", { execution_id: execution.id }, String(trade.id));
   return { body: { trade: cancelled, execution: executed } };
 };
 
-const currentRun = async ({ store }: Api): Promise<Row | undefined> =>
+const findCurrentRun = async ({ store }: ApiContext): Promise<Row | undefined> =>
   (
-    await rows(store, "agent_runs", {
+    await queryRows(store, "agent_runs", {
       filters: [{ field: "status", op: "in", value: ["running", "paused"] }],
       newestBy: "started_at",
       limit: 1,
     })
   )[0];
 
-const start: Handler = async (call) => {
-  const body = await objectBody(call);
-  const pair = pairNamed(String(body.pair), call.api.settings.pairs);
+const startAgentRun: Handler = async (call) => {
+  const body = await readObjectBody(call);
+  const pair = findPair(String(body.pair), call.api.settings.pairs);
   if (!pair || !["paper", "live"].includes(String(body.mode)))
-    throw invalid("mode must be paper or live, pair one that is ingested");
-  const run = await insert(call.api.store, "agent_runs", {
+    throw invalidRequestError("mode must be paper or live, pair one that is ingested");
+  const run = await insertRow(call.api.store, "agent_runs", {
     mode: body.mode,
     pair,
     status: "running",
@@ -202,48 +216,48 @@ const start: Handler = async (call) => {
     started_at: new Date(call.api.now()).toISOString(),
     stopped_at: null,
   });
-  await audit(call, "rl_agent.start", "agent_run", body, String(run.id));
+  await recordAuditEvent(call, "rl_agent.start", "agent_run", body, String(run.id));
   return { body: run };
 };
 
 /** Returns a handler that sets the status of the current agent run. */
-const move =
+const createRunStatusHandler =
   (to: "running" | "paused" | "stopped", action: string): Handler =>
   async (call): Promise<Reply> => {
-    const run = await currentRun(call.api);
-    if (!run) throw new Refusal(404, { error: to === "running" ? "No paused run" : "No active run" });
-    const [moved] = await update(call.api.store, "agent_runs", [eq("id", run.id)], {
+    const run = await findCurrentRun(call.api);
+    if (!run) throw new HttpError(404, { error: to === "running" ? "No paused run" : "No active run" });
+    const [moved] = await updateRows(call.api.store, "agent_runs", [equalsFilter("id", run.id)], {
       status: to,
       ...(to === "stopped" ? { stopped_at: new Date(call.api.now()).toISOString() } : {}),
     });
-    await audit(call, action, "agent_run", {}, String(run.id));
+    await recordAuditEvent(call, action, "agent_run", {}, String(run.id));
     return { body: moved };
   };
 
 export const tradingRoutes: Routes = {
   "GET /agent/config": async ({ api }) => ({
-    body: await orElse(api, configOf(api), {
+    body: await readWithFallback(api, getAgentConfig(api), {
       id: "local-fallback",
-      ...defaultConfig(api.settings.pairs),
+      ...defaultAgentConfig(api.settings.pairs),
       mode: "paper",
     } as unknown as AgentConfig),
   }),
   "PUT /agent/config": async (call) => {
-    const changed = await change(call.api, await objectBody(call));
-    await audit(call, "agent.config.update", "agent_config", {}, changed.id);
+    const changed = await patchAgentConfig(call.api, await readObjectBody(call));
+    await recordAuditEvent(call, "agent.config.update", "agent_config", {}, changed.id);
     return { body: changed };
   },
-  "POST /agent/enable": enable,
+  "POST /agent/enable": enableAgent,
   "POST /agent/disable": async (call) => {
-    const config = await change(call.api, { enabled: false });
-    await audit(call, "agent.disable", "agent", {}, config.id);
+    const config = await patchAgentConfig(call.api, { enabled: false });
+    await recordAuditEvent(call, "agent.disable", "agent", {}, config.id);
     return { body: { config } };
   },
   "GET /agents": async ({ api }) => ({
-    body: [{ id: AGENT, name: "Gold RL Agent (double)", status: (await currentRun(api))?.status ?? "stopped" }],
+    body: [{ id: AGENT_ID, name: "Gold RL Agent (double)", status: (await findCurrentRun(api))?.status ?? "stopped" }],
   }),
   "GET /agents/:agentId": async ({ api, params }) => {
-    const [run, config] = await Promise.all([currentRun(api), configOf(api)]);
+    const [run, config] = await Promise.all([findCurrentRun(api), getAgentConfig(api)]);
     return {
       body: {
         id: params.agentId,
@@ -256,42 +270,44 @@ export const tradingRoutes: Routes = {
     };
   },
   "GET /agents/:agentId/runs": async ({ api }) => ({
-    body: await rows(api.store, "agent_runs", { newestBy: "started_at", limit: 100 }),
+    body: await queryRows(api.store, "agent_runs", { newestBy: "started_at", limit: 100 }),
   }),
-  "POST /agents/:agentId/start": start,
-  "POST /agents/:agentId/pause": move("paused", "rl_agent.pause"),
-  "POST /agents/:agentId/resume": move("running", "rl_agent.resume"),
-  "POST /agents/:agentId/stop": move("stopped", "rl_agent.stop"),
-  "POST /agents/:agentId/runs/:runId/decisions": decide,
+  "POST /agents/:agentId/start": startAgentRun,
+  "POST /agents/:agentId/pause": createRunStatusHandler("paused", "rl_agent.pause"),
+  "POST /agents/:agentId/resume": createRunStatusHandler("running", "rl_agent.resume"),
+  "POST /agents/:agentId/stop": createRunStatusHandler("stopped", "rl_agent.stop"),
+  "POST /agents/:agentId/runs/:runId/decisions": handleDecision,
   "GET /agents/:agentId/kill-switch": async ({ api }) => ({
-    body: await orElse(api, configOf(api).then(killSwitch), { enabled: false, reason: null }),
+    body: await readWithFallback(api, getAgentConfig(api).then(killSwitchStatus), { enabled: false, reason: null }),
   }),
   "POST /agents/:agentId/kill-switch": setKillSwitch,
   "GET /trades": async ({ api, query }) => {
     const filters = ["status", "mode", "instrument", "side"].flatMap((field) =>
-      query.get(field) ? [eq(field, query.get(field))] : [],
+      query.get(field) ? [equalsFilter(field, query.get(field))] : [],
     );
-    const data = await rows(api.store, "trades", {
+    const data = await queryRows(api.store, "trades", {
       filters,
       newestBy: "created_at",
-      limit: countOf(query, "page_size", 50, 250),
+      limit: readPositiveIntParam(query, "page_size", 50, 250),
     });
     return { body: { data, total: data.length } };
   },
   "GET /trades/:id": async (call) => {
-    const trade = await tradeOf(call);
+    const trade = await requireTrade(call);
     return {
       body: {
         ...trade,
-        executions: await rows(call.api.store, "trade_executions", { filters: [eq("trade_id", trade.id)] }),
+        executions: await queryRows(call.api.store, "trade_executions", {
+          filters: [equalsFilter("trade_id", trade.id)],
+        }),
       },
     };
   },
-  "POST /trades/:id/close": close,
-  "POST /trades/:id/cancel": cancel,
+  "POST /trades/:id/close": closeTrade,
+  "POST /trades/:id/cancel": cancelTrade,
   "POST /ops/trading/reconcile": async (call) => {
-    const counts = await reconcile(call.api.store, call.api.bingx);
-    await audit(call, "trading.reconcile", "trade_execution", counts);
+    const counts = await reconcileExecutions(call.api.store, call.api.bingx);
+    await recordAuditEvent(call, "trading.reconcile", "trade_execution", counts);
     return { body: { ...counts, reconciled_at: new Date(call.api.now()).toISOString() } };
   },
 };

@@ -1,0 +1,110 @@
+/** Tests that two concurrent workers make the guardian set the app's kill switch once and send an alert. */
+import { DuplicateWorkerGuard } from "../../runtime/guardian/duplicate-workers";
+import type { TriggerResult, Verdict } from "../../runtime/guardian/verdict";
+import { double, type Double } from "./doubles";
+
+let api: Double;
+let killSwitch: { on: boolean; reason: string | undefined };
+let fails: boolean;
+let store: "healthy" | "unreadable" | "read-only";
+let alerts: string[];
+let guard: DuplicateWorkerGuard;
+beforeEach(async () => {
+  [killSwitch, fails, alerts] = [{ on: false, reason: undefined }, false, []];
+  store = "healthy";
+  api = await double(({ method, path, body }) => {
+    if (fails) return { status: 500 };
+    if (store === "unreadable") return { status: 200, body: { id: "local-fallback", kill_switch: false } };
+    if (store === "read-only" && method === "POST") return { status: 500 };
+    if (path === "/agent/config")
+      return { status: 200, body: { id: "c1", kill_switch: killSwitch.on, kill_switch_reason: killSwitch.reason } };
+    if (path === "/agents") return { status: 200, body: [{ id: "gold" }] };
+    if (method !== "POST" || path !== "/agents/gold/kill-switch") return { status: 404 };
+    const { enabled, reason } = JSON.parse(body) as { enabled: boolean; reason: string };
+    killSwitch = { on: enabled, reason };
+    return { status: 200, body: { enabled, reason } };
+  });
+  guard = new DuplicateWorkerGuard({ api: api.url, readTimeoutMs: 1_000 }, "token", (severity, summary) =>
+    alerts.push(`${severity}: ${summary}`),
+  );
+});
+afterEach(() => api.close());
+
+const resultWithVerdict = (verdict: Verdict): TriggerResult => ({
+  verdict,
+  value: 2,
+  answered: 3,
+  attempted: 3,
+  reason: "2 is more",
+});
+const countPosts = () => api.requests.filter(({ method }) => method === "POST").length;
+
+test("halts trading once, reports the return to one worker, and leaves the kill switch for an operator to reset", async () => {
+  for (const verdict of ["pass", "fail", "fail", "pass"] as const)
+    await guard.check(resultWithVerdict(verdict), "nomad");
+  expect([killSwitch.on, countPosts(), alerts.length]).toEqual([true, 1, 2]);
+  expect(alerts[0]).toMatch(
+    /^critical: TWO WORKERS run .*Trading was halted: the kill switch of gold is on\. .*stop the legacy worker/,
+  );
+  expect(alerts[1]).toMatch(/^warning: One worker runs again\. Trading stays halted/);
+});
+
+test("retries if the API does not set the kill switch, and reports the failure once", async () => {
+  fails = true;
+  await guard.check(resultWithVerdict("fail"), "nomad");
+  await guard.check(resultWithVerdict("fail"), "nomad");
+  expect(alerts).toEqual([expect.stringContaining("trading could not be halted (GET /agent/config answered 500)")]);
+  fails = false;
+  await guard.check(resultWithVerdict("fail"), "nomad");
+  expect([killSwitch.on, alerts.length]).toEqual([true, 2]);
+});
+
+test("a kill switch that is already on keeps its reason", async () => {
+  killSwitch = { on: true, reason: "losing money" };
+  await guard.check(resultWithVerdict("fail"), "legacy");
+  expect([countPosts(), killSwitch.reason]).toEqual([0, "losing money"]);
+});
+
+test("an inconclusive verdict does not halt trading", async () => {
+  await guard.check(undefined, "nomad");
+  await guard.check(resultWithVerdict("inconclusive"), "nomad");
+  await guard.check({ ...resultWithVerdict("fail"), value: null }, "nomad");
+  expect([countPosts(), alerts]).toEqual([0, []]);
+});
+
+test("before the cutover the configuration is not read without cause, since a read creates it", async () => {
+  await guard.check(resultWithVerdict("pass"), "legacy");
+  expect(api.requests).toEqual([]);
+});
+
+describe("together with the app's circuit breaker", () => {
+  const BREAKER = "account_risk_circuit_breaker";
+  const clear = () => (killSwitch = { on: false, reason: undefined });
+  const steps = {
+    two: () => guard.check(resultWithVerdict("fail"), "nomad"),
+    one: () => guard.check(resultWithVerdict("pass"), "nomad"),
+    trip: () => (killSwitch = { on: true, reason: BREAKER }),
+    cooldown: () => killSwitch.reason === BREAKER && clear(),
+    clear,
+    restart: () => (guard = new DuplicateWorkerGuard({ api: api.url, readTimeoutMs: 1_000 }, "token", () => undefined)),
+    unreadable: () => (store = "unreadable"),
+    readOnly: () => (store = "read-only"),
+    healthy: () => (store = "healthy"),
+  };
+
+  test.each([
+    ["trip two cooldown", true],
+    ["two trip two cooldown", true],
+    ["two one trip one cooldown", true],
+    ["two restart one trip one cooldown", true],
+    ["two unreadable one healthy trip one cooldown", true],
+    ["two trip readOnly one cooldown healthy one", true],
+    ["two clear two", true],
+    ["two one clear one", false],
+    ["two one clear one trip one cooldown", false],
+    ["trip one cooldown one", false],
+  ])("%s: halted is %s", async (sequence, halted) => {
+    for (const step of sequence.split(" ")) await steps[step as keyof typeof steps]();
+    expect(killSwitch.on).toBe(halted);
+  });
+});

@@ -1,0 +1,101 @@
+import {
+  findFailedRunIds,
+  hasFreshMarketData,
+  findUnresolvedRetryIds,
+  type IngestionRun,
+} from "../../runtime/guardian/ingestion-runs";
+import { CLOSED_SUMMARY } from "../../scripts/data/convex/runs";
+
+const NOW = Date.parse("2026-01-01T12:00:00Z");
+const ago = (seconds: number) => new Date(NOW - seconds * 1_000).toISOString();
+const WINDOW = { now: NOW, windowMs: 600_000, timeoutMs: 1_800_000 };
+let ids = 0;
+/** Builds an ingestion run. `from` and `to` are in seconds ago. Without `to`, the run is still in progress. */
+const run = (from: number, to?: number, more: Partial<IngestionRun> = {}): IngestionRun => ({
+  id: `run-${(ids += 1)}`,
+  source_type: "bingx",
+  source_id: null,
+  feed: "candles",
+  status: to === undefined ? "running" : "succeeded",
+  started_at: ago(from),
+  finished_at: to === undefined ? null : ago(to),
+  ...more,
+});
+
+describe("write failures", () => {
+  const at = WINDOW;
+  test("a failed run counts until a later one of the same feed succeeds", () => {
+    const failed = run(300, 290, { status: "failed", id: "failed" });
+    expect(findFailedRunIds([failed], at)).toEqual(["failed"]);
+    expect(findFailedRunIds([failed, run(200, 190)], at)).toEqual([]);
+    expect(findFailedRunIds([failed, run(400, 390), run(200, 190, { feed: "trades" })], at)).toEqual(["failed"]);
+    expect(findFailedRunIds([{ ...failed, started_at: ago(600) }], at)).toEqual([]);
+    // A run that a data import closed is not a write failure.
+    expect(findFailedRunIds([{ ...failed, error_summary: CLOSED_SUMMARY }], at)).toEqual([]);
+  });
+
+  test("the last failure does not count while a later run is in progress, so a hand-over passes but repeated failures count", () => {
+    const failed = (from: number, id: string) => run(from, from - 5, { status: "failed", id });
+    expect(findFailedRunIds([failed(300, "stopped"), run(290)], at)).toEqual([]);
+    expect(findFailedRunIds([failed(300, "first"), failed(290, "second"), run(280)], at)).toEqual(["first"]);
+    expect(findFailedRunIds([failed(300, "first"), failed(290, "second"), failed(280, "third")], at)).toEqual([
+      "first",
+      "second",
+      "third",
+    ]);
+    expect(findFailedRunIds([failed(300, "of another feed"), run(290, undefined, { feed: "trades" })], at)).toEqual([
+      "of another feed",
+    ]);
+    // A run in progress does not excuse a failure if it started before the failed run, or has exceeded the run timeout.
+    expect(findFailedRunIds([run(310), failed(300, "later")], at)).toEqual(["later"]);
+    expect(findFailedRunIds([failed(300, "stuck"), run(290)], { ...at, timeoutMs: 290_000 })).toEqual(["stuck"]);
+  });
+
+  test("a pending retry counts once it is as old as the window, and an abandoned one during the look-back period", () => {
+    const item = (status: string, created: number, updated = created) => ({
+      id: `${status}-${created}`,
+      status,
+      created_at: ago(created),
+      updated_at: ago(updated),
+    });
+    const unresolved = (...items: ReturnType<typeof item>[]) =>
+      findUnresolvedRetryIds(items, { ...at, lookBackMs: 86_400_000 });
+    expect(
+      unresolved(item("pending", 599), item("pending", 600), item("processing", 900), item("succeeded", 900)),
+    ).toEqual(["pending-600", "processing-900"]);
+    expect(unresolved(item("failed", 86_399), item("failed", 86_401), item("failed", 100_000, 60))).toEqual([
+      "failed-86399",
+      "failed-100000",
+    ]);
+  });
+});
+
+test("only an enabled live source seen within the strictest limit proves that data arrives", () => {
+  const row = (seen: string | null, more: object = {}) => ({
+    pair: "BTC-USDT",
+    source_type: "bingx_trades",
+    enabled: true,
+    last_seen_at: seen,
+    freshness_threshold_seconds: 120,
+    ...more,
+  });
+  const book = row(ago(61), { source_type: "bingx_orderbook", freshness_threshold_seconds: 60 });
+  expect(hasFreshMarketData([book, row(ago(60))], NOW)).toBe(true);
+  expect(hasFreshMarketData([row(ago(120))], NOW)).toBe(true);
+  for (const rows of [
+    [row(ago(121))],
+    [book, row(ago(61))],
+    [row(ago(-3_600))],
+    [row(ago(-30), { source_type: "bingx_candles" })],
+    [row(ago(3_600), { source_type: "bingx_funding", freshness_threshold_seconds: 28_800 })],
+    [row(ago(1), { source_type: "trades" })],
+    [row(null)],
+    [row(ago(1), { enabled: false })],
+    [row("soon")],
+    [row(ago(1), { freshness_threshold_seconds: undefined })],
+    [],
+    {},
+    undefined,
+  ])
+    expect(hasFreshMarketData(rows, NOW)).toBe(false);
+});

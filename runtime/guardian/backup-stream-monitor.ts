@@ -1,0 +1,102 @@
+/**
+ * Alerts when the gvfx-backup-stream job stops reporting. That job sends its own alerts for lag and for a broken WAL
+ * chain, even before a guardian is deployed, but cannot alert when it is not running.
+ */
+import { describeError } from "./http";
+import type { NomadConnection, NomadVariable } from "./ledger";
+import { NomadJobsClient } from "./nomad-jobs";
+import type { ClockAndLogger } from "./guardian";
+
+const ALERT_REPEAT_MS = 3_600_000;
+/**
+ * Age at which a report is stale. The job reports every 10 s, and the guardian reads at least every 15 s, which leaves
+ * room for a Nomad leader election.
+ */
+const REPORT_STALE_AFTER_MS = 60_000;
+
+export interface StreamSettings {
+  job: string;
+  /** Path of the Nomad variable that holds the job's report. */
+  variable: string;
+  maxLagMs: number;
+}
+
+export class BackupStreamMonitor {
+  private readonly nomad: NomadJobsClient;
+  /** The most recently read report. */
+  private report: Record<string, string> = {};
+  /**
+   * Earliest time from which missing reports count, so that the job gets the full time limit to recover after an
+   * outage.
+   */
+  private silenceCountsFrom: number;
+  private alertedAt: number | undefined;
+  private isReading = false;
+
+  /**
+   * @param isSilenceExplained Returns whether a planned downtime, or an outage that has its own alert, explains a
+   * missing report.
+   */
+  constructor(
+    private readonly settings: StreamSettings & { namespace: string },
+    nomad: NomadConnection,
+    private readonly runtime: ClockAndLogger,
+    private readonly alert: (severity: string, summary: string, facts: Record<string, string>) => void,
+    private readonly isSilenceExplained: () => boolean,
+  ) {
+    this.nomad = new NomadJobsClient(nomad, settings.namespace);
+    this.silenceCountsFrom = runtime.now();
+  }
+
+  /**
+   * Reads the job's report, and alerts if it is overdue. While Nomad is unreachable, the last report is used and
+   * continues to age.
+   */
+  async check(): Promise<void> {
+    if (this.isReading) return;
+    this.isReading = true;
+    try {
+      this.report = (await this.nomad.get<NomadVariable>(`/v1/var/${this.settings.variable}`))?.Items ?? {};
+    } catch (error) {
+      this.runtime.log("warning", `the report of ${this.settings.job} cannot be read: ${describeError(error)}`);
+    } finally {
+      this.isReading = false;
+    }
+    this.updateAlert();
+  }
+
+  private updateAlert(): void {
+    const { job, namespace, maxLagMs } = this.settings;
+    const now = this.runtime.now();
+    const silentMs = now - (Date.parse(this.report.reportedAt ?? "") || -Infinity);
+    if (this.isSilenceExplained()) this.silenceCountsFrom = now;
+    if (silentMs <= REPORT_STALE_AFTER_MS && this.alertedAt !== undefined) {
+      this.alertedAt = undefined;
+      this.runtime.log("info", `${job} reports again`);
+      this.alert("info", `${job} reports again`, this.report);
+    }
+    if (Math.min(silentMs, now - this.silenceCountsFrom) <= Math.max(maxLagMs, REPORT_STALE_AFTER_MS)) return;
+    if (this.alertedAt !== undefined && now - this.alertedAt < ALERT_REPEAT_MS) return;
+    this.alertedAt = now;
+    const silence = Number.isFinite(silentMs)
+      ? `has not reported for ${Math.floor(silentMs / 60_000)} min`
+      : "has never reported";
+    const summary = `${job} ${silence}: if the data node is lost, so is everything written since the last backup run. See: nomad job status -namespace ${namespace} ${job}, and docs/guides/backup.md`;
+    this.runtime.log("error", summary);
+    this.alert("critical", summary, this.report);
+  }
+
+  /**
+   * Returns the stream's gauges, keyed by metric name without prefix. Omits the lag if there is no base backup, because
+   * nothing can be restored without one.
+   */
+  gauges(): Record<string, number> {
+    const now = this.runtime.now();
+    const [reportedAt, until] = [this.report.reportedAt, this.report.until].map((text) => Date.parse(text ?? ""));
+    const lagMs = (now - reportedAt <= REPORT_STALE_AFTER_MS ? reportedAt : now) - until;
+    return {
+      ...(this.report.base && !Number.isNaN(lagMs) ? { lag_seconds: Math.max(0, lagMs) / 1000 } : {}),
+      max_lag_seconds: this.settings.maxLagMs / 1000,
+    };
+  }
+}

@@ -1,0 +1,150 @@
+/**
+ * Halts trading when two workers run. Two workers ingest and reconcile everything twice, so the data that orders rely
+ * on may be wrong. The guardian cannot stop a worker that was started without the lease, so it turns on the app's kill
+ * switch.
+ */
+import { CIRCUIT_BREAKER_REASON, FALLBACK_CONFIG_ID, type AgentConfig, type KillSwitch } from "./halt-record";
+import { sendHttpRequest, describeError, tryParseJson } from "./http";
+import type { TriggerResult } from "./verdict";
+
+const KILL_SWITCH_REASON = "gvfx-guardian: two workers ran";
+
+export type KillSwitchHolder = "off" | "guardian" | "breaker" | "operator";
+
+export class DuplicateWorkerGuard {
+  private readonly headers: Record<string, string>;
+  /** The last reported outcome of halting trading for the current pair of workers. */
+  private halted: "no" | "failed" | "yes" = "no";
+  /**
+   * State of the guardian's hold on the kill switch: `held` until an operator clears the switch, `due` while the switch
+   * must be set again, and `unknown` after startup, because a halt outlives the process.
+   */
+  private hold: "unknown" | "none" | "held" | "due" = "unknown";
+  private busy = false;
+
+  /** @param sendAlert Called once for each change of state. */
+  constructor(
+    private readonly settings: { api: string; readTimeoutMs: number },
+    apiToken: string,
+    private readonly sendAlert: (severity: string, summary: string, facts: Record<string, string>) => void,
+  ) {
+    this.headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
+  }
+
+  /**
+   * Halts trading if the duplicate worker trigger fails, and otherwise maintains an existing halt. Called after each
+   * round.
+   */
+  async check(duplicates: TriggerResult | undefined, owner: string): Promise<void> {
+    if (this.busy || duplicates === undefined) return;
+    this.busy = true;
+    try {
+      // With `missingData: "fail"`, a verdict can fail without a value. That indicates unreadable data, not a second
+      // worker.
+      if (duplicates.verdict === "fail" && duplicates.value !== null)
+        return await this.haltAndAlert(duplicates.reason, owner);
+      // Errors are ignored: `hold` is kept for the next round, and an API outage has its own alert.
+      await this.maintainHalt(owner).catch(() => undefined);
+      if (duplicates.verdict !== "pass" || this.halted === "no") return;
+      this.halted = "no";
+      const trading =
+        this.hold === "held" ? "Trading stays halted until you switch the kill switch off" : "Trading is not halted";
+      this.sendAlert("warning", `One worker runs again. ${trading}: check for duplicate orders and data first.`, {
+        owner,
+      });
+    } finally {
+      this.busy = false;
+    }
+  }
+
+  private async haltAndAlert(evidence: string, owner: string): Promise<void> {
+    const which =
+      owner === "legacy"
+        ? "the owner is legacy: stop the second worker on the legacy host"
+        : `the owner is ${owner}: stop the legacy worker, which was started without the lease`;
+    try {
+      const holder = await this.readSwitch();
+      const secure = holder === "guardian" || holder === "operator";
+      if (secure && this.halted === "yes") return;
+      if (holder === "off" && this.halted === "yes") this.halted = "no";
+      const agents = secure ? await this.listAgents() : await this.setSwitch();
+      this.hold = "held";
+      if (this.halted === "yes") return;
+      this.halted = "yes";
+      this.sendAlert(
+        "critical",
+        `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} is on. Act now: ${which}; gvfx lease status shows it. The switch is kept on until the alert "One worker runs again".`,
+        { owner, halted: agents.join(" ") },
+      );
+    } catch (error) {
+      if (this.halted !== "no") return;
+      this.halted = "failed";
+      this.sendAlert(
+        "critical",
+        `TWO WORKERS run (${evidence}), and trading could not be halted (${describeError(error)}); retrying. Act now: ${which}; gvfx lease status shows it.`,
+        { owner, halted: "" },
+      );
+    }
+  }
+
+  /**
+   * Sets the kill switch again if the circuit breaker has overwritten its reason, so that only an operator can end the
+   * halt.
+   */
+  private async maintainHalt(owner: string): Promise<void> {
+    // Reading the configuration creates one if there is none, which must not happen before the data has moved.
+    if (this.hold === "none" || (this.hold === "unknown" && owner !== "nomad")) return;
+    const holder = await this.readSwitch();
+    if (this.hold === "unknown") this.hold = holder === "guardian" ? "held" : "none";
+    else if (holder === "breaker" || (holder === "off" && this.hold === "due")) await this.setSwitch();
+    else this.hold = holder === "off" ? "none" : "held";
+  }
+
+  /**
+   * Returns who turned the kill switch on, or "off".
+   * @throws If the switch cannot be read.
+   */
+  private async readSwitch(): Promise<KillSwitchHolder> {
+    const config = await this.requestApi<AgentConfig>("GET", "/agent/config");
+    if (config.id === FALLBACK_CONFIG_ID || typeof config.kill_switch !== "boolean")
+      throw new Error("the app cannot read its kill switch");
+    if (!config.kill_switch) return "off";
+    if (config.kill_switch_reason === CIRCUIT_BREAKER_REASON) return "breaker";
+    return config.kill_switch_reason === KILL_SWITCH_REASON ? "guardian" : "operator";
+  }
+
+  private async listAgents(): Promise<string[]> {
+    return (await this.requestApi<{ id: string }[]>("GET", "/agents")).map(({ id }) => id);
+  }
+
+  /**
+   * Turns on the kill switch of every agent, and returns the agents' IDs.
+   * @throws If the API does not turn it on.
+   */
+  private async setSwitch(): Promise<string[]> {
+    if (this.hold === "held") this.hold = "due";
+    const ids = await this.listAgents();
+    if (ids.length === 0) throw new Error("GET /agents lists no agent");
+    for (const id of ids) {
+      const now = await this.requestApi<Partial<KillSwitch>>("POST", `/agents/${encodeURIComponent(id)}/kill-switch`, {
+        enabled: true,
+        reason: KILL_SWITCH_REASON,
+      });
+      if (now.enabled !== true) throw new Error(`the kill switch of ${id} is still off after it was set`);
+    }
+    this.hold = "held";
+    return ids;
+  }
+
+  private async requestApi<T>(method: string, path: string, body?: object): Promise<T> {
+    const { status, text } = await sendHttpRequest(`${this.settings.api}${path}`, {
+      method,
+      headers: this.headers,
+      body: body && JSON.stringify(body),
+      timeoutMs: this.settings.readTimeoutMs,
+    });
+    const answer = tryParseJson<T>(text);
+    if (status !== 200 || answer === undefined) throw new Error(`${method} ${path} answered ${status}`);
+    return answer;
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * Reverts a service job whose deployment failed. Nomad never retries a failed deployment, so if its automatic revert
+ * fails for the same cause, the job would stay down until an operator deploys it (docs/decisions/0017-given-up.md).
+ */
+import { isLiveAllocation, describeAllocationFailure } from "./allocations";
+import { describeError } from "./http";
+import type { NomadConnection } from "./ledger";
+import { createThrottledCheck } from "./throttled-check";
+import { NomadJobsClient, type Deployment } from "./nomad-jobs";
+import type { ClockAndLogger } from "./guardian";
+
+/** Interval between repeated alerts about a job that stays down. */
+const ALERT_REPEAT_MS = 3_600_000;
+/** Nomad version tag that marks the failed version for the duration of a revert. */
+const FAILED_VERSION_TAG = "gvfx-given-up";
+
+export interface FailedDeploymentSettings {
+  ids: readonly string[];
+  /** Minimum time between checks. */
+  lookIntervalMs: number;
+  /** Delay between the first and second revert attempts. It doubles after each attempt. */
+  firstPauseMs: number;
+  longestPauseMs: number;
+  /** Number of unsuccessful attempts after which the operator is alerted. */
+  alertAfter: number;
+}
+
+export interface RevertRetryState {
+  tries: number;
+  dueAt: number;
+  pauseMs: number;
+  alertedAt: number | undefined;
+}
+
+export class FailedDeploymentReverter {
+  private readonly nomad: NomadJobsClient;
+  private readonly now: () => number;
+  private readonly log: ClockAndLogger["log"];
+  readonly check: () => Promise<void>;
+  /** Retry state of each job whose deployment failed, by job ID. */
+  private readonly retries = new Map<string, RevertRetryState>();
+  /** Number of reverts, by job ID. */
+  private readonly reverts: Map<string, number>;
+  /** Job version of the latest deployment, by job ID. */
+  private readonly deployed = new Map<string, number>();
+  /** The last logged error from checking or reverting a job, by job ID. */
+  private readonly lastErrors = new Map<string, string>();
+
+  /** @param isInDowntime Returns whether a procedure is within a planned downtime. */
+  constructor(
+    private readonly settings: FailedDeploymentSettings & { namespace: string },
+    nomad: NomadConnection,
+    { now, log }: ClockAndLogger,
+    private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
+    private readonly isInDowntime: () => Promise<boolean>,
+  ) {
+    this.nomad = new NomadJobsClient(nomad, settings.namespace);
+    this.now = now;
+    this.log = log;
+    this.check = createThrottledCheck(settings.ids, settings.lookIntervalMs, now, (id) => this.checkJob(id));
+    this.reverts = new Map(settings.ids.map((id) => [id, 0]));
+  }
+
+  private async checkJob(id: string): Promise<void> {
+    try {
+      const deployment = await this.nomad.deployment(id);
+      if (deployment) this.deployed.set(id, deployment.JobVersion);
+      if (deployment?.Status === "failed") await this.revertIfDown(id, deployment);
+      else if (deployment?.Status === "successful") this.reportRecovery(id);
+      this.lastErrors.delete(id);
+    } catch (error) {
+      const reason = describeError(error);
+      // Log each error only once. Otherwise a Nomad cluster without a leader would fill the log.
+      if (this.lastErrors.get(id) !== reason)
+        this.log(
+          "warning",
+          `${id} cannot be checked or reverted, so it stays down if its deployment failed: ${reason}`,
+        );
+      this.lastErrors.set(id, reason);
+    }
+  }
+
+  /**
+   * Reverts a job if it has too few live allocations.
+   * @param deployment The job's latest deployment, which failed.
+   */
+  private async revertIfDown(id: string, deployment: Deployment): Promise<void> {
+    const job = await this.nomad.job(id);
+    // An operator has stopped the job, or a newer version is being deployed.
+    if (!job || job.Stop || job.Version !== deployment.JobVersion) return;
+    const allocations = await this.nomad.allocations(id);
+    const wanted = job.TaskGroups.reduce((sum, { Count }) => sum + Count, 0);
+    if (allocations.filter((it) => isLiveAllocation(it) && it.DesiredStatus === "run").length >= wanted) return;
+    const [newest] = [...allocations].sort((a, b) => b.CreateIndex - a.CreateIndex);
+    await this.revertWithBackoff(
+      id,
+      job.Version,
+      newest ? describeAllocationFailure(newest) : deployment.StatusDescription,
+    );
+  }
+
+  /**
+   * Reverts a job to its last stable version if an attempt is due, and alerts if reverting does not help.
+   * @param version The job version whose deployment failed.
+   */
+  private async revertWithBackoff(id: string, version: number, why: string): Promise<void> {
+    const { firstPauseMs, longestPauseMs, alertAfter, namespace } = this.settings;
+    const now = this.now();
+    const retry = this.retries.get(id) ?? { tries: 0, dueAt: -Infinity, pauseMs: firstPauseMs, alertedAt: undefined };
+    this.retries.set(id, retry);
+    if (now < retry.dueAt || (await this.isInDowntime())) return;
+    // Count the attempt before the requests, so that a lost response cannot cause a tight retry loop.
+    retry.tries += 1;
+    retry.dueAt = now + retry.pauseMs;
+    retry.pauseMs = Math.min(2 * retry.pauseMs, longestPauseMs);
+    const to = (await this.nomad.versions(id)).find((it) => it.Stable && it.Version !== version)?.Version;
+    if (
+      (to === undefined || retry.tries > alertAfter) &&
+      (retry.alertedAt === undefined || now - retry.alertedAt >= ALERT_REPEAT_MS)
+    ) {
+      retry.alertedAt = now;
+      const tried =
+        to === undefined
+          ? "it has no healthy version to revert to. Fix: gvfx deploy"
+          : `the last healthy version is retried every ${Math.round(longestPauseMs / 1000)} s. See: gvfx why ${id}`;
+      const summary = `${id} is unhealthy, and Nomad does not retry its failed deployment (${why}); ${tried}`;
+      this.log("error", summary);
+      this.alert("critical", summary, { job: id, namespace, tries: retry.tries });
+    }
+    if (to === undefined) return;
+    await this.nomad.revert(id, { from: version, to, tag: FAILED_VERSION_TAG });
+    this.reverts.set(id, (this.reverts.get(id) ?? 0) + 1);
+    this.log(
+      "warning",
+      `${id}: its deployment failed (${why}); reverted to the last healthy version, ${to}, attempt ${retry.tries}`,
+    );
+  }
+
+  private reportRecovery(id: string): void {
+    const retry = this.retries.get(id);
+    this.retries.delete(id);
+    if (retry?.alertedAt === undefined) return;
+    const summary = `${id} is running again`;
+    this.log("info", summary);
+    this.alert("info", summary, { job: id });
+  }
+
+  deployedVersions(): Record<string, number> {
+    return Object.fromEntries(this.deployed);
+  }
+
+  /** Returns the number of reverts by job ID, for the metrics. */
+  revertCounts(): Record<string, number> {
+    return Object.fromEntries(this.reverts);
+  }
+}

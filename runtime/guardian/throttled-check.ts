@@ -1,0 +1,25 @@
+/** Throttles periodic checks of Nomad jobs. */
+
+/**
+ * Returns a function that checks all jobs in parallel. That function does nothing if its previous run is still in
+ * progress, or started less than `intervalMs` ago.
+ */
+export function createThrottledCheck(
+  ids: readonly string[],
+  intervalMs: number,
+  now: () => number,
+  checkJob: (id: string) => Promise<void>,
+): () => Promise<void> {
+  let nextAt = -Infinity;
+  let isRunning = false;
+  return async () => {
+    if (isRunning || now() < nextAt) return;
+    isRunning = true;
+    nextAt = now() + intervalMs;
+    try {
+      await Promise.all(ids.map(checkJob));
+    } finally {
+      isRunning = false;
+    }
+  };
+}

@@ -1,0 +1,174 @@
+/**
+ * Calls the app's ingest endpoint for one pair, determines the outcome, and checks that it wrote to the expected
+ * database.
+ */
+import { ProblemError } from "../../../contracts/problem";
+import { Duration } from "../../../contracts/units";
+import type { IngestionClient, IngestResult, IngestRequest } from "../../systems/app/ingestion";
+import {
+  waitForCallOutcome,
+  findRunStartedByCall,
+  waitForLock,
+  type PreCallState,
+  type PollingOptions,
+} from "./run-polling";
+import type { BackfillJournal, PairOutcome } from "./journal";
+import type { MarketData } from "./market-data";
+
+/** A pair that cannot get the ingest lock fails only after this many attempts, and after the app's run timeout. */
+const MIN_ATTEMPTS = 21;
+/** The app audits every skipped call, so the delay between attempts grows by a second each time, up to this. */
+const MAX_RETRY_SECONDS = 15;
+
+export interface BackfillSources {
+  readonly api: IngestionClient;
+  readonly data: MarketData;
+  readonly journal: BackfillJournal;
+}
+
+/** The API wrote to another database than the one that this command reads. */
+export class DatabaseMismatchError extends Error {
+  constructor(api: string, convex: string) {
+    super(
+      `the API at ${api} ingested, but Convex at ${convex} has no record of it: that API uses another Convex.\n` +
+        `Fix: after the data move, use --side nomad; if you did, update the gateway: gvfx deploy app`,
+    );
+    this.name = "OtherDatabase";
+  }
+}
+
+/** An ingest call that failed or was refused. */
+interface CallFailure {
+  readonly outcome: Extract<PairOutcome, "failed" | "refused">;
+  readonly note: string;
+}
+
+export type CallResult = { readonly rows: number; readonly writtenAs?: string } | CallFailure;
+
+/**
+ * Makes one ingest call as soon as the app's ingest lock is free, and waits for its outcome.
+ *
+ * The worker is never paused. It takes the lock before it checks for a pause, so a pause would not reserve the lock. A
+ * pause also erases the feed's other settings, never expires, and stops the polled feeds that trading needs.
+ * @param number position of this call among the pair's calls, starting at 1
+ * @throws DatabaseMismatchError, an AbortError, or Error if every further call would fail in the same way
+ */
+export async function ingestWhenLockIsFree(
+  call: IngestRequest,
+  number: number,
+  sources: BackfillSources,
+  waiting: PollingOptions,
+  signal?: AbortSignal,
+): Promise<CallResult> {
+  // Read once, before waiting: with Postgres it takes an SSH connection, and the worker would retake the lock meanwhile.
+  const clockOffset = (await sources.data.now()) - Date.now();
+  const now = (): number => Date.now() + clockOffset;
+  const began = waiting.clock();
+  for (let attempt = 1; ; attempt++) {
+    signal?.throwIfAborted();
+    const runs = await waitForLock(sources.data, now, waiting);
+    if (runs) {
+      const made: PreCallState = { at: now(), known: runs.map(({ id }) => id) };
+      const result = await sendIngestCall(call, number, made, sources, waiting, signal);
+      if (result !== "skipped") return result;
+    }
+    if (attempt >= MIN_ATTEMPTS && waiting.clock() - began > waiting.runTimeout.milliseconds)
+      return {
+        outcome: "failed",
+        note:
+          `the app was busy with another ingest at each of ${attempt} attempts, for more than ${waiting.runTimeout}. ` +
+          `Fix: find that ingest with GET /ops/ingestion/runs?source_type=bingx, then repeat this command`,
+      };
+    await waiting.wait(Duration.seconds(Math.min(attempt, MAX_RETRY_SECONDS)));
+  }
+}
+
+/** Sends an ingest call, and records it in the journal before and after. */
+async function sendIngestCall(
+  call: IngestRequest,
+  number: number,
+  made: PreCallState,
+  { api, data, journal }: BackfillSources,
+  waiting: PollingOptions,
+  signal?: AbortSignal,
+): Promise<CallResult | "skipped"> {
+  const { pair } = call;
+  journal.write({ event: "calling", pair, call: number, at: made.at, known: [...made.known] });
+  const recordOutcome = (outcome: string, rows: number): void =>
+    journal.write({ event: "called", pair, call: number, outcome, rows });
+  const answer = await api.ingest(call, signal).catch((error: unknown) => {
+    // The request was never sent.
+    recordOutcome("not-asked", 0);
+    throw error;
+  });
+  // An interrupt may have cut off the response. The next run determines this call's outcome.
+  signal?.throwIfAborted();
+  // These statuses mean a wrong token, a wrong role or a missing route, so every further call would be refused too.
+  if (answer.outcome === "refused" && [401, 403, 404, 501].includes(answer.status)) {
+    recordOutcome("refused", 0);
+    throw new ProblemError(
+      "backfill-refused",
+      { status: answer.status },
+      formatRefusal(api.address, answer.status, answer.reason),
+    );
+  }
+  const result = await resolveCallResult(answer, made, pair, api, data, waiting);
+  if (result === "skipped") recordOutcome("skipped", 0);
+  else recordOutcome("outcome" in result ? result.outcome : "ingested", "rows" in result ? result.rows : 0);
+  return result;
+}
+
+async function resolveCallResult(
+  answer: IngestResult,
+  made: PreCallState,
+  pair: string,
+  api: IngestionClient,
+  data: MarketData,
+  waiting: PollingOptions,
+): Promise<CallResult | "skipped"> {
+  switch (answer.outcome) {
+    case "skipped":
+      return "skipped";
+    case "ingested":
+      // If Convex has no record of the run, the API wrote to another database.
+      if (!findRunStartedByCall(await data.lockRuns(), made))
+        throw new DatabaseMismatchError(api.address, data.address);
+      return { rows: answer.rows, writtenAs: answer.pair };
+    case "refused":
+      return {
+        outcome: "refused",
+        note: `the app refused ${pair} (${answer.status}): ${answer.reason}. Fix: if the pair is new, deploy it first: gvfx deploy app`,
+      };
+    case "lost": {
+      waiting.say(
+        `no answer about ${pair} (${answer.reason}); the ingest may still be running: checking the app's records`,
+      );
+      const fate = await waitForCallOutcome(data, made, waiting);
+      if (fate.outcome === "succeeded") return { rows: fate.run.rows };
+      if (fate.outcome === "never-began") {
+        // The app closes a connection that is idle for ten seconds, so under load even the response to a skipped call
+        // is lost.
+        if ((await data.lockRuns()).some(({ id }) => !made.known.includes(id))) return "skipped";
+        return { outcome: "failed", note: `the call started no run (${answer.reason}); repeat this command` };
+      }
+      if (fate.outcome === "abandoned")
+        return {
+          outcome: "failed",
+          note: `run ${fate.run.id} did not finish within ${waiting.runTimeout}: the API that ran it is down or hung. The next ingest takes over its lock: repeat this command`,
+        };
+      return {
+        outcome: "failed",
+        note: `run ${fate.run.id} failed in the app: ${fate.run.error ?? "without a reason"}`,
+      };
+    }
+  }
+}
+
+function formatRefusal(address: string, status: number, reason: string): string {
+  const what = `the app's api at ${address} refuses a backfill (${status}${reason ? `: ${reason}` : ""})`;
+  if (status === 401)
+    return `${what}: API_TOKEN is not the token that it runs with; export the one in the secret store's app/api-token`;
+  if (status === 403)
+    return `${what}: the caller is not an operator there. Export API_TOKEN, which gives that role; without a token, give the actor "gvfx" the role operator`;
+  return `${what}: it has no such route; check that this is the app's api, and not another process on that port`;
+}

@@ -1,0 +1,111 @@
+/**
+ * Polls the app's ingestion runs in Convex, to wait for the ingest lock or to learn the outcome of a call whose
+ * response was lost.
+ */
+import { ProblemError } from "../../../contracts/problem";
+import { Duration } from "../../../contracts/units";
+import type { IngestionRun, MarketData } from "./market-data";
+
+/** Each poll costs Convex one small query. */
+const RUN_POLL_INTERVAL = Duration.seconds(2);
+/**
+ * Short, because after a worker cycle the lock is free only until the scheduler's next tick, which can be seconds
+ * later.
+ */
+const LOCK_POLL_INTERVAL = Duration.ms(500);
+/** Maximum tolerated clock skew between two machines. */
+const MAX_CLOCK_SKEW = Duration.seconds(60);
+/** Time allowed for a call's run to appear. The app normally starts it within a second, but takes longer under load. */
+const RUN_START_TIMEOUT = Duration.seconds(30);
+
+export interface PollingOptions {
+  /** Age at which the app treats a run as dead (INGESTION_RUN_TIMEOUT_MIN). */
+  readonly runTimeout: Duration;
+  readonly wait: (time: Duration) => Promise<void>;
+  /** Monotonic clock, in milliseconds. */
+  readonly clock: () => number;
+  /** Receives occasional status lines about what the command is waiting for. */
+  readonly say: (line: string) => void;
+}
+
+export type IngestOutcome =
+  | { readonly outcome: "succeeded"; readonly run: IngestionRun }
+  | { readonly outcome: "failed"; readonly run: IngestionRun }
+  /** The run exceeded the app's run timeout, so its process is presumed dead. */
+  | { readonly outcome: "abandoned"; readonly run: IngestionRun }
+  /** No run appeared for the call, so nothing was ingested. */
+  | { readonly outcome: "never-began" };
+
+/** State recorded just before an ingest call, used to identify the run that the call starts. */
+export interface PreCallState {
+  /** Time just before the call, in epoch milliseconds by Convex's clock. */
+  readonly at: number;
+  /** Ids of the ingestion runs that existed before the call. */
+  readonly known: readonly string[];
+}
+
+/**
+ * Finds the ingestion run that a call started: a manual run that did not exist before. The worker's scheduled runs are
+ * ignored.
+ */
+export function findRunStartedByCall(
+  runs: readonly IngestionRun[],
+  { at, known }: PreCallState,
+): IngestionRun | undefined {
+  return runs
+    .filter(
+      (run) => run.trigger === "manual" && !known.includes(run.id) && run.startedAt >= at - MAX_CLOCK_SKEW.milliseconds,
+    )
+    .at(-1);
+}
+
+/** Waits until the ingestion run that a call started has ended, and returns its outcome. */
+export async function waitForCallOutcome(
+  data: MarketData,
+  call: PreCallState,
+  { runTimeout, wait, clock, say }: PollingOptions,
+): Promise<IngestOutcome> {
+  const began = clock();
+  let announced = false;
+  for (;;) {
+    const run = findRunStartedByCall(await data.lockRuns(), call);
+    if (run?.finished) return { outcome: run.status === "succeeded" ? "succeeded" : "failed", run };
+    if (run && clock() - began >= runTimeout.milliseconds) return { outcome: "abandoned", run };
+    if (!run && clock() - began >= RUN_START_TIMEOUT.milliseconds) return { outcome: "never-began" };
+    if (run && !announced) say(`its run ${run.id} is still running in the app; waiting for it to finish`);
+    announced ||= run !== undefined;
+    await wait(RUN_POLL_INTERVAL);
+  }
+}
+
+/**
+ * Waits until the run that holds the app's ingest lock ends, because a call made meanwhile would be skipped. A run
+ * older than the app's run timeout is ignored: the next ingest takes over its lock.
+ * @param now returns the database's time. It must not block: the lock may be free for only a few seconds
+ * @returns the recent runs once the lock is free, or undefined if another run has already taken it
+ */
+export async function waitForLock(
+  data: MarketData,
+  now: () => number,
+  { runTimeout, wait, clock, say }: PollingOptions,
+): Promise<readonly IngestionRun[] | undefined> {
+  const began = clock();
+  let awaited: string | undefined;
+  for (;;) {
+    const runs = await data.lockRuns();
+    const running = runs.find((run) => !run.finished && now() - run.startedAt <= runTimeout.milliseconds);
+    if (!running) return runs;
+    if (awaited === undefined)
+      say(`waiting for the app's own ingest to finish (run ${running.id}, ${running.trigger})`);
+    else if (awaited !== running.id) return undefined;
+    awaited = running.id;
+    if (clock() - began > runTimeout.milliseconds)
+      throw new ProblemError(
+        "ingest-busy",
+        { run: running.id },
+        `the app's ingest has been busy for ${runTimeout} (run ${running.id}, ${running.trigger}), so no backfill could begin; ` +
+          `look at GET /ops/ingestion/runs?source_type=bingx, and repeat this command: it continues where it stopped`,
+      );
+    await wait(LOCK_POLL_INTERVAL);
+  }
+}

@@ -1,0 +1,272 @@
+/**
+ * Describes the changes to a Nomad job, such as "count 2 to 3" or "memory 512 to 1024 MB". A field without a rule is
+ * described by its path. Has no side effects.
+ */
+import { Duration } from "../../../contracts/units";
+import { joinWithAnd } from "../preview/shared-text";
+import { pluralize } from "../../command/format";
+import { isRecord } from "../../command/json";
+import { findChangedLeaves, type LeafChange } from "./json-diff";
+import { isSecretName, withoutSecrets } from "./secrets";
+import {
+  formatValueChange,
+  describeHiddenChange,
+  describeImageChange,
+  formatBeforeAndAfter,
+  describeTemplateChange,
+  formatValue,
+} from "./value-changes";
+
+export interface JobChangeDescription {
+  readonly text: string;
+  /** Set if the change would separate a stateful job from its data. */
+  readonly movesData?: true;
+}
+
+export type Json = Readonly<Record<string, unknown>>;
+
+/** Location of a changed field: in the job, in a group, or in a task. */
+interface FieldLocation {
+  /** Prefix of the description, such as "task api, ". Empty unless the field is in a task and the job has several. */
+  readonly of: string;
+  readonly key: readonly string[];
+}
+
+/** Describes each difference between two versions of a job, without duplicates. */
+export function describeJobChanges(before: Json, after: Json): JobChangeDescription[] {
+  const severalTasks = countTasks(before) > 1 || countTasks(after) > 1;
+  const sentences = findChangedLeaves(before, after).flatMap((leaf) =>
+    describeLeafChange(leaf, locateField(leaf.path, severalTasks)),
+  );
+  return sentences.filter(({ text }, index) => sentences.findIndex((other) => other.text === text) === index);
+}
+
+function countTasks(job: Json): number {
+  return toRecordList(job.TaskGroups).reduce((sum, group) => sum + toRecordList(group.Tasks).length, 0);
+}
+
+function toRecordList(value: unknown): Record<string, unknown>[] {
+  return Array.isArray(value) ? value.filter(isRecord) : [];
+}
+
+function locateField(path: readonly string[], severalTasks: boolean): FieldLocation {
+  if (path[0] !== "TaskGroups") return { of: "", key: path };
+  const [, group, part, task, ...rest] = path;
+  if (part === undefined) return { of: "", key: [`group ${group}`] };
+  if (part !== "Tasks" || task === undefined) return { of: "", key: path.slice(2) };
+  return rest.length === 0
+    ? { of: "", key: [`task ${task}`] }
+    : { of: severalTasks ? `task ${task}, ` : "", key: rest };
+}
+
+type DescriptionRule = readonly [
+  pattern: RegExp,
+  words: (leaf: LeafChange, match: RegExpExecArray) => string | readonly JobChangeDescription[],
+];
+
+const valueChangeFormatter =
+  (what: string, unit = "") =>
+  ({ before, after }: LeafChange): string =>
+    `${what} ${formatValueChange(before, after)}${unit}`;
+const durationChangeFormatter =
+  (what: string) =>
+  ({ before, after }: LeafChange): string =>
+    `${what} ${formatNanoseconds(before)} to ${formatNanoseconds(after)}`;
+const formatNanoseconds = (value: unknown): string =>
+  typeof value === "number" ? Duration.ms(Math.round(value / 1e6)).toString() : formatValue(value);
+
+/**
+ * Rules that describe a changed field; the first match wins. Patterns match the field's path within its task, group or
+ * job, joined by "/".
+ */
+const DESCRIPTION_RULES: readonly DescriptionRule[] = [
+  [/^Count$/, valueChangeFormatter("count")],
+  [/^Resources\/MemoryMB$/, valueChangeFormatter("memory", " MB")],
+  [/^Resources\/MemoryMaxMB$/, valueChangeFormatter("memory limit", " MB")],
+  [/^Resources\/CPU$/, valueChangeFormatter("CPU", " MHz")],
+  [/^Priority$/, valueChangeFormatter("priority")],
+  [/^Config\/image$/, ({ before, after }) => describeImageChange(before, after)],
+  [
+    /^Config\/(args|command|entrypoint)$/,
+    ({ before, after }, [, what]) => `${what} ${formatBeforeAndAfter(formatCommand(before), formatCommand(after))}`,
+  ],
+  [/^Env\/(.+)$/, ({ before, after }, [, name]) => describeItemChange(`environment ${name}`, before, after)],
+  [
+    /^Templates\/(.+?)(?:\/(EmbeddedTmpl))?$/,
+    ({ before, after }, [, file]) => describeTemplateChange(file, before, after).map((text) => ({ text })),
+  ],
+  [/^Meta\/variables$/, () => "its Nomad variables changed, so it is redeployed"],
+  // Nomad replaces a job's allocations when its Meta changes.
+  [/^Meta\/rationale$/, () => "its rationale changed, so it is redeployed"],
+  [
+    /^(KillTimeout|ShutdownDelay)$/,
+    (leaf, [, key]) => durationChangeFormatter(key === "KillTimeout" ? "kill timeout" : "shutdown delay")(leaf),
+  ],
+  [/^KillSignal$/, valueChangeFormatter("kill signal")],
+  [/^Update\/Canary$/, valueChangeFormatter("canaries")],
+  [
+    /^Update\/(AutoRevert|AutoPromote)$/,
+    ({ after }, [, key]) =>
+      `${key === "AutoRevert" ? "auto-revert" : "auto-promote"}: ${after === true ? "on" : "off"}`,
+  ],
+  [/^Constraints\/([^/]+)(?:\/(.+))?$/, (leaf, [, attribute, key]) => [describeConstraintChange(attribute, key, leaf)]],
+  [
+    /^Volumes\/([^/]+)(?:\/(.+))?$/,
+    ({ before, after }, [, volume, key]) => [
+      {
+        text:
+          key === undefined
+            ? describeItemChange(`volume ${volume}`, before, after, formatVolume)
+            : `volume ${volume}: ${key} ${formatValueChange(before, after)}`,
+        ...(key === "ReadOnly" || before === undefined ? {} : { movesData: true as const }),
+      },
+    ],
+  ],
+  [
+    /^VolumeMounts\/([^/]+)(?:\/(.+))?$/,
+    ({ before, after }, [, volume, key]) => [
+      {
+        text:
+          key === undefined
+            ? describeItemChange(`mount of volume ${volume}`, before, after, ({ Destination }) => String(Destination))
+            : `mount of volume ${volume}: ${key} ${formatValueChange(before, after)}`,
+        ...(before === undefined ? {} : { movesData: true as const }),
+      },
+    ],
+  ],
+  [
+    /^Networks\/.*?(ReservedPorts|DynamicPorts)\/([^/]+)(?:\/(.+))?$/,
+    ({ before, after }, [, , label, key]) =>
+      key === undefined
+        ? describeItemChange(`port ${label}`, before, after, ({ Value, To }) => String(Value ?? To ?? "any"))
+        : `port ${label}: ${key === "Value" ? "number" : key === "To" ? "number in the container" : key} ${formatValueChange(before, after)}`,
+  ],
+  [
+    /^Services\/([^/]+)\/Checks\/([^/]+)(?:\/(.+))?$/,
+    (leaf, [, service, check, key]) =>
+      key === undefined
+        ? describeItemChange(`check "${check}" of ${service}`, leaf.before, leaf.after)
+        : `check "${check}" of ${service}: ${describeSettingChange(key, leaf)}`,
+  ],
+  [/^Services\/([^/]+)$/, ({ before, after }, [, service]) => describeItemChange(`service ${service}`, before, after)],
+  [/^Vault\/Role$/, valueChangeFormatter("Vault role")],
+  [
+    /^Vault$/,
+    ({ before }) => (before === undefined ? "it gets a Vault token of its own" : "it no longer gets a Vault token"),
+  ],
+  [
+    /^(RestartPolicy|ReschedulePolicy|Update|Migrate|Disconnect|Periodic)\/(.+)$/,
+    (leaf, [, block, key]) => `${POLICY_LABELS[block]}: ${describeSettingChange(key, leaf)}`,
+  ],
+  [
+    /^(Namespace|Type|ID|Region)$/,
+    (leaf, [, key]) => valueChangeFormatter(key === "ID" ? "job id" : key.toLowerCase())(leaf),
+  ],
+];
+
+const POLICY_LABELS: Readonly<Record<string, string>> = {
+  RestartPolicy: "restarts",
+  ReschedulePolicy: "rescheduling",
+  Update: "updates",
+  Migrate: "migration",
+  Disconnect: "disconnect",
+  Periodic: "schedule",
+};
+const DURATION_FIELD =
+  /^(Delay|Interval|MaxDelay|Timeout|MinHealthyTime|HealthyDeadline|ProgressDeadline|LostAfter|StopOnClientAfter)$/;
+
+function describeSettingChange(key: string, { before, after }: LeafChange): string {
+  const text = DURATION_FIELD.test(key) ? formatNanoseconds : formatValue;
+  return `${key.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase()} ${text(before)} to ${text(after)}`;
+}
+
+function describeLeafChange(leaf: LeafChange, { of, key }: FieldLocation): JobChangeDescription[] {
+  // A guardrail keeps secrets out of jobs, but a job deployed without that guardrail may contain one.
+  if (isSecretName(key.at(-1)!))
+    return [
+      { text: of + describeHiddenChange(key.join(".").replace(/^Env\./, "environment "), leaf.before, leaf.after) },
+    ];
+  const path = key.join("/");
+  for (const [pattern, words] of DESCRIPTION_RULES) {
+    const match = pattern.exec(path);
+    if (!match) continue;
+    const result = words(leaf, match);
+    const sentences = typeof result === "string" ? [{ text: result }] : result;
+    return sentences.map((sentence) => ({ ...sentence, text: of + sentence.text }));
+  }
+  return [{ text: `${of}${describeItemChange(key.join("."), leaf.before, leaf.after)}` }];
+}
+
+/** Describes a named item as new, removed or changed. */
+function describeItemChange(
+  what: string,
+  before: unknown,
+  after: unknown,
+  shown: (value: Record<string, unknown>) => string = () => "",
+): string {
+  const short = (value: unknown): string => (isRecord(value) ? shown(value) : formatValue(value));
+  const suffix = (value: unknown): string => (short(value) === "" ? "" : ` (${short(value)})`);
+  if (before === undefined || before === null) return `${what} is new${suffix(after)}`;
+  if (after === undefined || after === null) return `${what} is removed${suffix(before)}`;
+  return `${what} ${isRecord(before) || isRecord(after) ? formatBeforeAndAfter(short(before), short(after)) : formatValueChange(before, after)}`;
+}
+
+const formatVolume = ({ Type, Source }: Record<string, unknown>): string => [Type, Source].filter(Boolean).join(" ");
+const formatCommand = (value: unknown): string =>
+  value === undefined ? "the image's default" : `\`${withoutSecrets([value].flat().join(" "))}\``;
+
+/**
+ * Describes a changed constraint. Changing the node that a job is pinned to sets `movesData`, because its volume stays
+ * on the old node.
+ */
+function describeConstraintChange(
+  attribute: string,
+  key: string | undefined,
+  { before, after }: LeafChange,
+): JobChangeDescription {
+  const text = (value: unknown): string =>
+    isRecord(value) ? `${String(value.LTarget)} ${String(value.Operand)} ${String(value.RTarget)}` : formatValue(value);
+  const moves = /unique/.test(attribute) && before !== undefined ? { movesData: true as const } : {};
+  if (key === "RTarget")
+    return { text: `it must run where ${attribute} is ${text(after)}, no longer ${text(before)}`, ...moves };
+  if (key !== undefined)
+    return { text: `constraint on ${attribute}: ${key} ${formatValueChange(before, after)}`, ...moves };
+  return {
+    text: before === undefined ? `it must run where ${text(after)}` : `it need no longer run where ${text(before)}`,
+    ...moves,
+  };
+}
+
+/**
+ * Describes how Nomad rolls out a job change, and whether that interrupts the service. Undefined if nothing changed.
+ */
+export function describeRolloutEffect(before: Json, after: Json): string | undefined {
+  const [group] = toRecordList(after.TaskGroups);
+  if (!group || describeJobChanges(before, after).length === 0) return undefined;
+  const { Canary: canaries = 0 } = (group.Update ?? {}) as { Canary?: number };
+  if (after.Type === "sysbatch" || after.Periodic !== undefined) return "its next run uses the new version";
+  if (isCountOnlyChange(before, after)) return "running allocations are not restarted";
+  if (Number(canaries) > 0)
+    return `${pluralize(Number(canaries), "canary", "canaries")} first, then one allocation at a time`;
+  return after.Type === "system"
+    ? "one node at a time"
+    : "the allocation is stopped, then replaced: a short interruption";
+}
+
+function isCountOnlyChange(before: Json, after: Json): boolean {
+  const leaves = findChangedLeaves(before, after);
+  return leaves.every(({ path }) => path.at(-1) === "Count");
+}
+
+/** Describes the items added to and removed from a comma-separated list, or reports that it was reordered. */
+export function describeListChange(before: string, after: string): string | undefined {
+  const [was, is] = [before, after].map((text) => text.split(",").filter((member) => member !== ""));
+  const added = is.filter((member) => !was.includes(member));
+  const removed = was.filter((member) => !is.includes(member));
+  if (added.length + removed.length === 0)
+    return is.length === was.length && before !== after ? "reordered" : undefined;
+  return [
+    ...(added.length > 0 ? [`with ${joinWithAnd(added)}`] : []),
+    ...(removed.length > 0 ? [`without ${joinWithAnd(removed)}`] : []),
+  ].join(", ");
+}

@@ -1,0 +1,111 @@
+/** The HCP Terraform workspaces, settings and variables that an environment needs. Has no side effects. */
+import { existsSync } from "node:fs";
+import { STACK_IDS } from "../../../contracts/stacks";
+import type { Environment } from "../../../environments/schema";
+
+export type StackId = (typeof STACK_IDS)[number];
+export type HcpBackend = Extract<Environment["backend"], { kind: "hcp" }>;
+
+/** Settings of every workspace: an operator confirms each run, and an agent on the tailnet executes it. */
+export const WORKSPACE_SETTINGS = {
+  "execution-mode": "agent",
+  "auto-apply": false,
+  "auto-apply-run-trigger": false,
+  "global-remote-state": false,
+  "queue-all-runs": false,
+  "file-triggers-enabled": false,
+  "speculative-enabled": true,
+  "terraform-version": "~> 1.11.0",
+} as const;
+
+/**
+ * For each stack, the stacks that read its outputs. The only shared output is Nomad's CA certificate, unless the
+ * environment's CA file provides it.
+ */
+const STATE_READERS: Readonly<Record<StackId, readonly StackId[]>> = {
+  foundation: ["data-plane", "app", "cutover"],
+  "data-plane": [],
+  app: [],
+  cutover: [],
+};
+
+/**
+ * For each stack, the stacks whose apply triggers a run of it, which then waits for confirmation. Only an operator
+ * starts runs of cutover.
+ */
+const RUN_TRIGGER_SOURCES: Readonly<Record<StackId, readonly StackId[]>> = {
+  foundation: [],
+  "data-plane": ["foundation"],
+  app: ["data-plane"],
+  cutover: [],
+};
+
+export interface DesiredVariable {
+  readonly key: string;
+  readonly purpose: string;
+  /** Environment variables that may supply the value. The first that is set wins. */
+  readonly from: readonly string[];
+}
+
+export interface DesiredWorkspace {
+  readonly stack: StackId;
+  readonly name: string;
+  /** Names of the workspaces that may read this workspace's state. */
+  readonly readers: readonly string[];
+  /** Names of the workspaces whose apply triggers a run of this workspace. */
+  readonly triggeredBy: readonly string[];
+  readonly variables: readonly DesiredVariable[];
+}
+
+/**
+ * Returns the desired workspaces, in the stacks' dependency order.
+ * @param authorityKnown true if the environment's CA file exists, so that no stack needs to read another's state
+ */
+export function desiredWorkspaces(
+  env: Environment,
+  { workspacePrefix }: Pick<HcpBackend, "workspacePrefix">,
+  authorityKnown = existsSync(env.nomad.authorityFile),
+): DesiredWorkspace[] {
+  const nameOf = (stack: StackId): string => `${workspacePrefix}-${stack}`;
+  return STACK_IDS.map((stack) => ({
+    stack,
+    name: nameOf(stack),
+    readers: (authorityKnown ? [] : STATE_READERS[stack]).map(nameOf),
+    triggeredBy: RUN_TRIGGER_SOURCES[stack].map(nameOf),
+    variables: desiredVariables(env, stack),
+  }));
+}
+
+/**
+ * Lists the credentials that a stack's providers read from a run's environment. Each workspace has its own, so a run of
+ * app lacks foundation's privileges.
+ */
+function desiredVariables(env: Environment, stack: StackId): DesiredVariable[] {
+  const one = (key: string, purpose: string): DesiredVariable => ({
+    key,
+    purpose,
+    from: [`HCP_${stack.toUpperCase().replace("-", "_")}_${key}`, ...(key === "NOMAD_TOKEN" ? [] : [key])],
+  });
+  const consul = env.consul.aclsEnabled
+    ? [one("CONSUL_HTTP_TOKEN", stack === "foundation" ? "writes ACL objects" : "writes the switches and ACL objects")]
+    : [];
+  switch (stack) {
+    case "foundation":
+      return [
+        ...(env.vultr.enabled ? [one("VULTR_API_KEY", "creates the witness")] : []),
+        ...(env.tailnet.enabled
+          ? [
+              one("TAILSCALE_OAUTH_CLIENT_ID", "writes the tailnet policy"),
+              one("TAILSCALE_OAUTH_CLIENT_SECRET", "writes the tailnet policy"),
+            ]
+          : []),
+        ...(env.vault ? [one("VAULT_TOKEN", "writes mounts, roles and policies")] : []),
+        ...consul,
+      ];
+    case "data-plane":
+    case "app":
+      return [one("NOMAD_TOKEN", "foundation's deployer-token")];
+    case "cutover":
+      return [one("NOMAD_TOKEN", "foundation's management-token: cutover writes ACL objects"), ...consul];
+  }
+}

@@ -1,0 +1,45 @@
+/** The interface through which acceptance drills observe and change a cluster. Tests implement it in memory. */
+import type { ProbeTarget } from "./availability-probes";
+
+/** A running allocation of a platform job whose health checks, if any, pass. */
+export interface HealthyAllocation {
+  readonly id: string;
+  readonly job: string;
+  readonly node: string;
+}
+
+export interface FileStore {
+  /** Stores a text file, and returns its id once the write is acknowledged. */
+  store(content: string): Promise<string>;
+  /** Returns a file's content, or undefined if it does not exist. */
+  fetch(id: string): Promise<string | undefined>;
+  remove(id: string): Promise<void>;
+}
+
+export interface DrillCluster {
+  readonly appNodes: readonly string[];
+  /** App node that Postgres, MinIO and Convex are pinned to. */
+  readonly dataNode: string;
+  /** The endpoints that users reach, through each gateway. */
+  readonly targets: readonly ProbeTarget[];
+  healthyAllocations(): Promise<readonly HealthyAllocation[]>;
+  /** Returns the node of the worker that holds the lease, or undefined while the lease is free. */
+  workerNode(): Promise<string | undefined>;
+  /** Moves everything but system jobs off a node. */
+  drain(node: string): Promise<void>;
+  /** Marks a node ineligible for scheduling. Its running allocations stay. */
+  close(node: string): Promise<void>;
+  open(node: string): Promise<void>;
+  /** Stops an allocation, which Nomad then reschedules. */
+  stopAllocation(id: string): Promise<void>;
+  /** Restarts an allocation's tasks in place. */
+  restartAllocation(id: string): Promise<void>;
+  /** Returns the longest time between two rows written by a worker, from `since` (epoch milliseconds) until now. */
+  longestIngestionGap(since: number): Promise<number>;
+  readonly files: FileStore;
+  readonly clock: {
+    /** Monotonic milliseconds. */ now(): number;
+    /** Epoch milliseconds. */ wall(): number;
+    wait(ms: number): Promise<void>;
+  };
+}

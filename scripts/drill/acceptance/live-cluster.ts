@@ -1,0 +1,175 @@
+/** Implements the acceptance drills' interface against a real cluster. */
+import { setTimeout as pause } from "node:timers/promises";
+import { z } from "zod";
+import { Duration } from "../../../contracts/units";
+import { request } from "../../systems/http";
+import { createConvexQueryClient } from "../../systems/convex/queries";
+import { apiAddresses, backfillAccess } from "../../data/backfill/backfill-access";
+import { convexAddress } from "../../systems/convex/access";
+import { createLabFaultInjector } from "../../lab/break/command";
+import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
+import { assessLease } from "../../worker/assess";
+import { readLease } from "../../worker/read-lease";
+import type { Connection } from "../../systems/connection";
+import { requireLab } from "../../systems/connect";
+import { NomadOperator } from "../../systems/nomad/operator";
+import { frontendAddresses, rlAddresses } from "../../health/acceptance/options";
+import type { InferenceDrillCluster } from "./inference";
+import { longestIngestionGap } from "./ingestion-gap";
+import type { FileStore } from "./cluster";
+import { requestApp } from "../../systems/app/request";
+import { callFunction } from "../../systems/convex/functions";
+
+/** A slower response counts as a failed user request. */
+const RESPONSE_TIMEOUT = Duration.seconds(15);
+/** Steps in the drill's long training run. The test double trains 1,000 steps in 200 ms; the real app is slower. */
+const TRAINING_STEPS = 50_000;
+/** Training steps for the inference model: enough to produce an artifact, whose quality does not matter. */
+const MODEL_STEPS = 100;
+/** A trained model, as a training run returns it and an inference request takes it. */
+const modelSchema = z.object({ artifact_base64: z.string(), artifact_checksum: z.string() });
+const TRAINING_TIMEOUT = Duration.minutes(20);
+
+/**
+ * Creates the clients and operations that the acceptance drills use.
+ * @throws MissingCredential, or Error when a lab is not running
+ */
+export function connectDrillCluster(connection: Connection, signal: AbortSignal): InferenceDrillCluster {
+  const { env } = connection;
+  // Draining a node requires the management token.
+  const nomad = new NomadOperator(connection.nomad("management"));
+  const { data } = backfillAccess(connection, "nomad", signal);
+  const lease = leaseAccess(connection);
+  const rl = new Map(rlAddresses(connection, "nomad").map((url, index) => [env.nodes[index].name, url]));
+  const pairs = env.markets.crypto;
+  let trained: Promise<z.output<typeof modelSchema>> | undefined;
+  const model = () =>
+    (trained ??= postJson(
+      `${rl.get(env.dataPlane.node)}/training/run`,
+      trainingRequest(pairs[0], MODEL_STEPS),
+      TRAINING_TIMEOUT,
+    ).then((text) => modelSchema.parse(JSON.parse(text))));
+  return {
+    appNodes: env.nodes.map(({ name }) => name),
+    dataNode: env.dataPlane.node,
+    targets: [
+      ...apiAddresses(connection, "nomad").map((url, index) => ({
+        label: `API by ${env.nodes[index].name}`,
+        ask: () => requireHttpOk(`${url}/health`),
+      })),
+      ...frontendAddresses(connection, "nomad").map((url, index) => ({
+        label: `frontend by ${env.nodes[index].name}`,
+        ask: () => requireHttpOk(`${url}/`),
+      })),
+    ],
+    healthyAllocations: () => nomad.running(),
+    async workerNode() {
+      const { holder, verdict } = assessLease(await readLease(lease.sources), leaseCommandHints(env));
+      return verdict === "held" ? holder?.worker?.node : undefined;
+    },
+    drain: (node) => nomad.drain(node),
+    close: (node) => nomad.close(node),
+    open: (node) => nomad.open(node),
+    stopAllocation: (id) => nomad.stopAllocation(id),
+    restartAllocation: (id) => nomad.restartAllocation(id),
+    longestIngestionGap: (since) => longestIngestionGap(data, pairs, since),
+    files: convexFiles(convexAddress(connection, "nomad"), signal),
+    // In production the service requires a model (strict inference), so a small one is trained on first use.
+    infer: async (gateway) =>
+      void (await postJson(
+        `${rl.get(gateway)}/inference`,
+        {
+          pair: pairs[0],
+          market: { pair: pairs[0], candles: sampleCandles() },
+          policy_version: "gvfx-acceptance",
+          ...(await model()),
+        },
+        RESPONSE_TIMEOUT,
+      )),
+    train: async (gateway) =>
+      void (await postJson(
+        `${rl.get(gateway)}/training/run`,
+        trainingRequest(pairs[0], TRAINING_STEPS),
+        TRAINING_TIMEOUT,
+      )),
+    async kill(node) {
+      await createLabFaultInjector(env, requireLab(env)).break("kill", [node]);
+    },
+    async heal(node) {
+      await createLabFaultInjector(env, requireLab(env)).heal({ names: [node] });
+    },
+    clock: { now: () => performance.now(), wall: () => Date.now(), wait: async (ms) => void (await pause(ms)) },
+  };
+}
+
+async function requireHttpOk(url: string): Promise<void> {
+  const { status } = await requestApp(url, { responseTimeout: RESPONSE_TIMEOUT, side: "nomad" });
+  if (status !== 200) throw new Error(`answered ${status}`);
+}
+
+/** Posts JSON and returns the response body. Throws unless the status is 200. */
+async function postJson(url: string, body: object, responseTimeout: Duration): Promise<string> {
+  const { status, text } = await requestApp(url, { body, responseTimeout });
+  if (status !== 200) throw new Error(`answered ${status}: ${text.trim().slice(0, 120)}`);
+  return text;
+}
+
+function trainingRequest(pair: string, timesteps: number): object {
+  return {
+    pair,
+    period_start: isoMinutesAgo(60),
+    period_end: isoMinutesAgo(0),
+    dataset_features: sampleCandles().map((candle) => ({ ...candle })),
+    timesteps,
+    window_size: 10,
+    stride: 1,
+  };
+}
+
+const isoMinutesAgo = (minutes: number): string => new Date(Date.now() - minutes * 60_000).toISOString();
+const sampleCandles = () =>
+  Array.from({ length: 60 }, (_, index) => ({
+    timestamp: isoMinutesAgo(60 - index),
+    open: 100 + index,
+    high: 101 + index,
+    low: 99 + index,
+    close: 100.5 + index,
+    volume: 10,
+  }));
+
+/**
+ * Returns a file store that uses the app's Convex functions (convex/storage.ts). Each file is a row in Postgres and an
+ * object in MinIO.
+ */
+function convexFiles(address: string, signal: AbortSignal): FileStore {
+  const calls = createConvexQueryClient(address, signal);
+  const call = async (kind: "action" | "mutation", path: string, args: object): Promise<unknown> => {
+    const { status, text } = await callFunction(address, kind, path, args, { responseTimeout: RESPONSE_TIMEOUT });
+    const answer =
+      status === 200 ? (JSON.parse(text) as { status: string; value?: unknown; errorMessage?: string }) : undefined;
+    if (answer?.status !== "success")
+      throw new Error(
+        `${path} answered ${status}${answer?.errorMessage ? `: ${answer.errorMessage.split("\n")[0]}` : ""}`,
+      );
+    return answer.value;
+  };
+  return {
+    async store(content) {
+      return (
+        (await call("action", "storage:storeTextFile", { content, contentType: "text/plain" })) as { storageId: string }
+      ).storageId;
+    },
+    async fetch(id) {
+      const url = (await calls.query("storage:getFileUrl", { storageId: id })) as string | null;
+      if (url === null) return undefined;
+      // The URL that Convex returns has a cluster-internal host, so only its path is used.
+      const { status, text } = await request(`${address}${new URL(url).pathname}`, {
+        responseTimeout: RESPONSE_TIMEOUT,
+      });
+      if (status === 404) return undefined;
+      if (status !== 200) throw new Error(`the file answered ${status}`);
+      return text;
+    },
+    remove: async (id) => void (await call("mutation", "storage:deleteFile", { storageId: id })),
+  };
+}

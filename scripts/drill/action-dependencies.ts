@@ -1,0 +1,20 @@
+/** Dependencies of the operator actions that a drill performs. */
+import type { Duration } from "../../contracts/units";
+import type { Engine } from "../systems/docker";
+import type { Terraform } from "../systems/terraform/terraform";
+import type { WorkerJobs } from "./worker-jobs";
+
+export interface OperatorActionDependencies {
+  readonly jobs: WorkerJobs;
+  readonly engine: Engine;
+  readonly terraform: Pick<Terraform, "apply">;
+  readonly workerNode: () => string;
+  /** Nomad's data directory on a node. */
+  readonly dataDir: string;
+  readonly wait: (time: Duration) => Promise<void>;
+  /**
+   * Returns the leased worker's wall clock minus its monotonic clock in milliseconds, from its newest tick; undefined
+   * while no worker ticks.
+   */
+  readonly wallClockOffset: () => number | undefined;
+}

@@ -1,0 +1,73 @@
+/** The interface through which the drill runner uses a lab. Tests provide a fake. */
+import type { Duration } from "../../contracts/units";
+import type { CasePreconditions, CaseStep } from "./case";
+import type { ExchangeConnection, DuplicateCounts, EventKind, LeasePhase, Policy, RunningInterval } from "./result";
+
+/** A worker that ticked within the last half second. */
+export interface RunningWorker {
+  readonly policy: Policy;
+  readonly instance: string;
+  readonly node: string;
+}
+
+/** Records a timeline event at the current time. */
+export type RecordEvent = (kind: EventKind, what: string) => void;
+
+/** The data recorded while a case ran. */
+export interface Evidence {
+  readonly stretches: readonly RunningInterval[];
+  readonly connections: readonly ExchangeConnection[];
+  readonly phases: readonly LeasePhase[];
+  readonly duplicates: DuplicateCounts;
+  /** Times at which leased workers' orders reached the exchange. */
+  readonly workerOrders: readonly number[];
+  /** Upper bound on the overlap of leased workers since the previous run, or since the drill began. */
+  readonly overlapBeforeMs: number;
+  /** Number of ingestion runs written by the last leased worker. Another worker's stale run would block them. */
+  readonly lastWorkerRuns: number;
+}
+
+export interface Observation {
+  /** When the observation began. */
+  readonly from: number;
+  /**
+   * Ends the observation and collects the evidence up to `to`.
+   * @throws Error if a source does not respond, which makes the run inconclusive
+   */
+  readonly end: (to: number) => Promise<Evidence>;
+  /** Ends the observation without collecting evidence. */
+  readonly abandon: () => Promise<void>;
+}
+
+/** The result of injecting a fault or performing an operator action. */
+export interface StepResult {
+  /** Nomad's error message, if it rejected the request. */
+  readonly refused?: string;
+  /** Verifies, just before the heal, that the fault took effect. @throws Error if it did not */
+  readonly confirm?: () => Promise<void>;
+  /** Reverts a lasting fault or change. */
+  readonly heal?: () => Promise<void>;
+}
+
+export interface DrillLab {
+  /** Milliseconds on the clock of the workers' timestamps. */
+  readonly now: () => number;
+  /** Sleeps for the given time. @throws Interrupted when the drill is aborted */
+  readonly wait: (time: Duration) => Promise<void>;
+  /** Returns the platform's health problems and unfinished operations. The plain job is ignored. */
+  readonly problems: () => Promise<readonly string[]>;
+  readonly running: (policy: Policy) => readonly RunningWorker[];
+  /**
+   * Establishes a case's preconditions: a healthy lab, both workers on one node, and the required Nomad leader.
+   * @throws Error after a timeout
+   */
+  readonly arrange: (given: CasePreconditions) => Promise<void>;
+  /** Begins to record the order stream and the workers' ticks. */
+  readonly observe: () => Promise<Observation>;
+  /** Injects a fault or performs an operator action. */
+  readonly perform: (step: Exclude<CaseStep, { readonly wait: Duration }>, mark: RecordEvent) => Promise<StepResult>;
+  /** Undoes every fault that is left, even after an error. */
+  readonly healAll: () => Promise<void>;
+  /** Reverts the persistent changes that `arrange` or an operator action made. */
+  readonly restore: () => Promise<void>;
+}

@@ -1,0 +1,175 @@
+/** Operator actions on a whole job: deploying versions, stopping, replacing, and scaling to two. */
+import { ProblemError } from "../../contracts/problem";
+import { JOBS } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import type { OperatorActionDependencies } from "./action-dependencies";
+import { withCount, withCrash, withVersion } from "./job-variants";
+import type { RegisteredJob } from "../systems/nomad/operator";
+import type { RecordEvent, StepResult } from "./drill-lab";
+import { PLAIN_JOB } from "./tick-record";
+import { WORKER_GROUP } from "./worker-jobs";
+import { UnexpectedResponse } from "../systems/http";
+
+/**
+ * Time allowed for an auto-revert. Nomad fails a crashing version at its deadline, 90 s in a lab; the rest covers the
+ * steps before and after.
+ */
+const REVERT_TIMEOUT = Duration.seconds(150);
+/** Poll interval. A Nomad evaluation takes tens of milliseconds. */
+const POLL_INTERVAL = Duration.ms(100);
+/** Number of polls to wait for a job to stop: ten seconds, for a Nomad leader under load. */
+const MAX_STOP_POLLS = 100;
+
+export class JobActions {
+  private versions = 0;
+
+  constructor(private readonly at: Pick<OperatorActionDependencies, "jobs" | "terraform" | "wait">) {}
+
+  /** Registers `count` new versions of both worker jobs in immediate succession. */
+  async redeploy(count: number, what: string, mark: RecordEvent): Promise<StepResult> {
+    return this.register(
+      what,
+      (job) => Array.from({ length: count }, () => withVersion(job, this.nextVersion())),
+      mark,
+    );
+  }
+
+  async badRedeploy(mark: RecordEvent): Promise<StepResult> {
+    const { jobs, wait } = this.at;
+    await this.register(
+      "a version that crashes is registered",
+      (job) => [withCrash(withVersion(job, this.nextVersion()))],
+      mark,
+    );
+    const end = Date.now() + REVERT_TIMEOUT.milliseconds;
+    // Nomad's auto-revert registers the version before, which does not crash.
+    while (
+      Date.now() < end &&
+      (await jobs.leased()).TaskGroups.some(({ Tasks }) => Tasks.some(({ Env }) => Env?.LAB_FAULT !== undefined))
+    )
+      await wait(Duration.seconds(1));
+    mark("seen", Date.now() < end ? "Nomad reverted to the previous version" : `not reverted within ${REVERT_TIMEOUT}`);
+    return {};
+  }
+
+  async stopThenRun(mark: RecordEvent): Promise<StepResult> {
+    const both = await this.at.jobs.both();
+    mark("action", "job stop, and job run at once");
+    await settleAllOrThrow(both.map((job) => this.stopAndReregister(job, false)));
+    return {};
+  }
+
+  /**
+   * Has Terraform purge and re-register the worker job. Terraform does not manage the plain job, so the drill does the
+   * same to it directly.
+   */
+  async replace(mark: RecordEvent): Promise<StepResult> {
+    const { jobs, terraform } = this.at;
+    const plain = await jobs.operator.job(PLAIN_JOB);
+    mark("action", `terraform apply -replace=nomad_job.${JOBS.worker}`);
+    await settleAllOrThrow([
+      terraform.apply("app", { replace: [`nomad_job.${JOBS.worker}`] }),
+      plain ? this.stopAndReregister(plain, true) : undefined,
+    ]);
+    return {};
+  }
+
+  async scaleToTwo(mark: RecordEvent): Promise<StepResult> {
+    const { operator } = this.at.jobs;
+    return this.requestCountOfTwo(
+      "job scale to 2",
+      (job) => operator.scale(job.ID, WORKER_GROUP, 2),
+      (job) => operator.scale(job.ID, WORKER_GROUP, 1),
+      mark,
+    );
+  }
+
+  async registerCountOfTwo(mark: RecordEvent): Promise<StepResult> {
+    const { operator } = this.at.jobs;
+    return this.requestCountOfTwo(
+      "count 2 is registered",
+      (job) => operator.register(withCount(job, 2)),
+      (job) => operator.register(withCount(job, 1)),
+      mark,
+    );
+  }
+
+  /**
+   * Requests a count of two for both jobs. Nomad accepts it for the plain job; the result reports whether it rejected
+   * it for the leased worker.
+   */
+  private async requestCountOfTwo(
+    what: string,
+    ask: (job: RegisteredJob) => Promise<void>,
+    undo: (job: RegisteredJob) => Promise<void>,
+    mark: RecordEvent,
+  ): Promise<StepResult> {
+    const both = await this.at.jobs.both();
+    mark("action", what);
+    const answers = await Promise.all(
+      both.map(async (job) => ({ job, refused: await ask(job).then(() => undefined, rejectionMessage) })),
+    );
+    for (const { job, refused } of answers)
+      mark("seen", `${job.ID}: ${refused === undefined ? "taken" : `refused: ${refused}`}`);
+    const taken = answers.filter(({ refused }) => refused === undefined).map(({ job }) => job);
+    return {
+      refused: answers.find(({ job }) => job.ID === JOBS.worker)?.refused,
+      heal: async () => {
+        for (const job of taken) {
+          await undo(job);
+          mark("heal", `${job.ID}: scaled back to 1`);
+        }
+      },
+    };
+  }
+
+  /**
+   * Stops a job, and registers it again once Nomad has decided to stop its allocations, which is when `nomad job stop`
+   * returns. Registering earlier would stop nothing. The job is registered again even after an error.
+   */
+  private async stopAndReregister(job: RegisteredJob, purge: boolean): Promise<void> {
+    const { jobs, wait } = this.at;
+    await jobs.operator.deregister(job.ID, purge);
+    try {
+      for (let looks = 0; (await jobs.current(job.ID)).length > 0; looks += 1) {
+        if (looks >= MAX_STOP_POLLS)
+          throw new ProblemError(
+            "not-stopped",
+            { job: job.ID },
+            `${job.ID} was stopped, but after ${looks} checks Nomad still wants its allocations to run; see: npm run gvfx -- why ${job.ID}`,
+          );
+        await wait(POLL_INTERVAL);
+      }
+    } finally {
+      await jobs.operator.register(job);
+    }
+  }
+
+  private async register(
+    what: string,
+    versions: (job: RegisteredJob) => readonly RegisteredJob[],
+    mark: RecordEvent,
+  ): Promise<StepResult> {
+    const wanted = (await this.at.jobs.both()).flatMap(versions);
+    mark("action", what);
+    await Promise.all(wanted.map((job) => this.at.jobs.operator.register(job)));
+    return {};
+  }
+
+  private nextVersion(): string {
+    return `${Date.now()}-${(this.versions += 1)}`;
+  }
+}
+
+/**
+ * Waits for every promise even if one rejects, so that no change is still running when its job is restored.
+ * @throws the first error
+ */
+async function settleAllOrThrow(all: readonly (Promise<unknown> | undefined)[]): Promise<void> {
+  for (const result of await Promise.allSettled(all)) if (result.status === "rejected") throw result.reason;
+}
+
+function rejectionMessage(error: unknown): string {
+  if (error instanceof UnexpectedResponse && error.explanation) return error.message;
+  throw error;
+}

@@ -1,0 +1,69 @@
+/** Performs the drill's operator actions on the leased and the plain worker job at the same time. */
+import { JOBS } from "../../contracts/services";
+import type { OperatorActionDependencies } from "./action-dependencies";
+import type { OperatorAction } from "./case";
+import { jumpClock } from "./clock-jump";
+import { JobActions } from "./job-actions";
+import type { RecordEvent, StepResult } from "./drill-lab";
+import { PLAIN_JOB } from "./tick-record";
+
+export class LabOperatorActions {
+  private readonly onJobs: JobActions;
+
+  constructor(private readonly at: OperatorActionDependencies) {
+    this.onJobs = new JobActions(at);
+  }
+
+  async perform(act: OperatorAction, mark: RecordEvent): Promise<StepResult> {
+    const { jobs } = this.at;
+    switch (act) {
+      case "drain":
+        return this.drain(mark);
+      case "redeploy":
+        return this.onJobs.redeploy(1, "a new version is registered", mark);
+      case "deploy-twice":
+        return this.onJobs.redeploy(2, "two new versions are registered at once", mark);
+      case "bad-redeploy":
+        return this.onJobs.badRedeploy(mark);
+      case "restart-job":
+        return this.applyToAllocations(
+          "job restart: the allocations are restarted in place",
+          (id) => jobs.restart(id),
+          mark,
+        );
+      case "stop-allocation":
+        return this.applyToAllocations("alloc stop", (id) => jobs.operator.stopAllocation(id), mark);
+      case "stop-then-run":
+        return this.onJobs.stopThenRun(mark);
+      case "scale-to-2":
+        return this.onJobs.scaleToTwo(mark);
+      case "register-count-2":
+        return this.onJobs.registerCountOfTwo(mark);
+      case "replace":
+        return this.onJobs.replace(mark);
+      case "clock-jump":
+        await jumpClock(this.at, mark);
+        return {};
+    }
+  }
+
+  private async drain(mark: RecordEvent): Promise<StepResult> {
+    const { operator } = this.at.jobs;
+    const node = this.at.workerNode();
+    mark("action", `${node} is drained`);
+    await operator.drain(node);
+    return { heal: async () => (await operator.open(node), mark("heal", `${node} is eligible again`)) };
+  }
+
+  private async applyToAllocations(
+    what: string,
+    act: (id: string) => Promise<void>,
+    mark: RecordEvent,
+  ): Promise<StepResult> {
+    mark("action", what);
+    const { jobs } = this.at;
+    const all = [...(await jobs.current(JOBS.worker)), ...(await jobs.current(PLAIN_JOB))];
+    await Promise.all(all.map(({ id }) => act(id)));
+    return {};
+  }
+}

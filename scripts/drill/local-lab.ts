@@ -1,0 +1,285 @@
+/** Implements the drill's `DrillLab` interface on the local lab. */
+import { setTimeout as pause } from "node:timers/promises";
+import { JOBS } from "../../contracts/services";
+import { kvPaths } from "../../contracts/kv";
+import { Duration } from "../../contracts/units";
+import type { Environment, Lab } from "../../environments/schema";
+import { ConsulCluster } from "../systems/consul/cluster";
+import { connect } from "../systems/connect";
+import { readLabAccess } from "../systems/lab/credentials";
+import { createLabFaultInjector } from "../lab/break/command";
+import type { FaultInjector } from "../lab/break/fault-injector";
+import { Engine } from "../systems/docker";
+import { labMachines, publishedAddress, type Machine } from "../systems/lab/machines";
+import { readSecretValue } from "../systems/secrets";
+import { labClients } from "../systems/lab/clients";
+import { collectStatus } from "../lab/status/collect";
+import { Terraform } from "../systems/terraform/terraform";
+import { measurePolicy } from "./analysis";
+import { setUpCase, type CaseSetupContext } from "./case-setup";
+import { InterRunOverlapTracker } from "./between-runs";
+import { DrillClock } from "./clock";
+import { DatabaseRecord } from "./database";
+import { ExchangeRecord } from "./exchange";
+import { runCleanupSteps } from "./cleanup";
+import { ConsulKeyOverride } from "./consul-key-override";
+import { LabOperatorActions } from "./lab-actions";
+import { LabFaults } from "./lab-faults";
+import { observeLab } from "./observe";
+import { NomadOperator } from "../systems/nomad/operator";
+import type { RunningWorker, DrillLab } from "./drill-lab";
+import { Interrupted } from "../command/errors";
+import { PLAIN_JOB, TickRecord } from "./tick-record";
+import { TickReader } from "./tick-reader";
+import { WorkerJobs } from "./worker-jobs";
+
+/** A lab, and the function that restores it. */
+export interface OpenedDrillLab {
+  readonly scene: DrillLab;
+  /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
+  readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
+  /** Heals all faults, removes the plain job and reverts the drill's changes. Idempotent. */
+  readonly close: () => Promise<void>;
+  /** Version of the container engine. */
+  readonly engineVersion: string;
+}
+
+/** Time allowed for a worker's first ticks to arrive. */
+const FIRST_TICK_TIMEOUT = Duration.seconds(20);
+
+export interface OpenDrillLabOptions {
+  readonly signal: AbortSignal;
+  readonly say: (line: string) => void;
+  /** The container engine. @default the local engine */
+  readonly engine?: Engine;
+  /** Skips setup and health checks, for a caller that only cleans up. @default false */
+  readonly bare?: boolean;
+}
+
+/**
+ * Prepares the local lab for a drill.
+ * @throws Error naming the missing prerequisite
+ */
+export async function openDrillLab(
+  env: Environment,
+  lab: Lab,
+  { signal, say, engine = new Engine(), bare = false }: OpenDrillLabOptions,
+): Promise<OpenedDrillLab> {
+  const access = readLabAccess(env);
+  const machines = labMachines(env, lab);
+  const nodes = machines.filter(({ role }) => role === "node");
+  const clients = labClients(env, lab, access);
+  if (!access.nomad || !clients.nomad)
+    throw new Error("the jobs are not deployed, so there is no worker to drill; bring the lab up with: npm run lab");
+  const breaker = createLabFaultInjector(env, lab, engine);
+  const operator = new NomadOperator(connect(env).nomad("management"));
+  const jobs = new WorkerJobs(env, nodes, engine, clients.nomad, operator);
+  const [token, engineVersion] = await Promise.all([
+    readSecretValue(connect(env), "API_TOKEN"),
+    engine.text(["version", "--format", "{{.Server.Version}}"]),
+  ]);
+
+  const [clock, record, between] = [new DrillClock(), new TickRecord(), new InterRunOverlapTracker()];
+  const reader = new TickReader({ engine, nodes, dataDir: env.nomad.dataDir, record, clock });
+  const wait = (time: Duration): Promise<void> =>
+    pause(time.milliseconds, undefined, { signal }).catch(() => {
+      throw new Interrupted();
+    });
+  const running = (policy: RunningWorker["policy"]): RunningWorker[] => record.running(policy, clock.now());
+  const workerNode = (): Machine => {
+    const [worker] = running("lease");
+    const node = nodes.find(({ name }) => name === worker?.node);
+    if (!node) throw new Error("no running worker with a lease was observed, so its node is unknown");
+    return node;
+  };
+  const consulLeader = async (): Promise<Machine> => {
+    for (const { client } of clients.consul.values()) {
+      const { leader } = await client.leader();
+      const machine = machines.find(({ address }) => leader.startsWith(`${address}:`));
+      if (machine) return machine;
+    }
+    throw new Error("Consul has no leader");
+  };
+  const nomadLeader = async (): Promise<string> => {
+    const leader = (await operator.servers()).find((server) => server.leader);
+    if (!leader) throw new Error("Nomad has no leader");
+    return leader.name;
+  };
+  const problems = async (): Promise<string[]> => platformProblems(env, lab, engine, operator, running);
+
+  const io = { workerNode, nomadLeader, consulLeader };
+  const faults = new LabFaults(breaker, engine, jobs, io);
+  const acts = new LabOperatorActions({
+    jobs,
+    engine,
+    terraform: new Terraform(env),
+    workerNode: () => workerNode().name,
+    dataDir: env.nomad.dataDir,
+    wait,
+    wallClockOffset: () => record.wallClockOffset("lease"),
+  });
+  const stage: CaseSetupContext = {
+    say,
+    wait,
+    problems,
+    running,
+    jobs,
+    operator,
+    nodes: nodes.map(({ name }) => name),
+    dataNode: env.dataPlane.node,
+    witness: env.witness.name,
+    heartbeat: env.nomad.minHeartbeatTtl.times(2),
+  };
+  const consul = new ConsulCluster([access.consul.address], access.consul.token, { ca: access.consul.caPem });
+  const traffic = new ConsulKeyOverride(consul, kvPaths(env.nomad.namespace).traffic);
+  const exchange = machines.find(({ role }) => role === "exchange")!;
+  const dataNode = nodes.find(({ name }) => name === env.dataPlane.node)!;
+  const sources = {
+    clock,
+    record,
+    reader,
+    between,
+    jobs,
+    exchange: new ExchangeRecord(publishedUrl(exchange, lab.exchange.port)),
+    database: new DatabaseRecord(publishedUrl(dataNode, env.ports.convex)),
+    gateways: nodes.map((node) => publishedUrl(node, env.ports.api)),
+    token,
+    say,
+  };
+
+  const scene: DrillLab = {
+    now: () => clock.now(),
+    wait,
+    problems,
+    running,
+    arrange: (given) => setUpCase(given, stage),
+    observe: () => observeLab(sources),
+    perform: async (step, mark) => {
+      if ("act" in step) return acts.perform(step.act, mark);
+      if ("at" in step) return faults.injectLasting(step.fault, step.at, mark);
+      await faults.injectMomentary(step.fault, mark);
+      return {};
+    },
+    healAll: async () => void (await breaker.heal({}, say)),
+    restore: async () => {
+      if (await jobs.restoreLeased({ versions: false })) say("the platform's worker is as it was deployed");
+    },
+  };
+  const opened = async (): Promise<void> => {
+    for (const name of await operator.restoreEligibility(nodes.map((node) => node.name)))
+      say(`${name} is eligible again`);
+  };
+  const close = async (): Promise<void> => {
+    await reader.close();
+    await runCleanupSteps([
+      () => breaker.heal({}, say),
+      opened,
+      () => jobs.removePlain(),
+      () => jobs.restoreLeased({ versions: true }),
+      () => traffic.restore(),
+    ]);
+  };
+
+  if (!bare) {
+    try {
+      await prepareLab(breaker, env, consul, traffic, reader, say);
+      await opened();
+      await seen(reader, record, clock, jobs, wait);
+      between.end(clock.now());
+    } catch (error) {
+      await close().catch((left: Error) => say(left.message));
+      throw error;
+    }
+  }
+  const workers: OpenedDrillLab["workers"] = async (from) => {
+    await reader.waitUntilCaughtUp();
+    const to = clock.now();
+    const seen = { from, to, events: [], stretches: record.stretches(from, to), connections: [] };
+    const { overlapMs, longestGapMs } = measurePolicy("lease", seen);
+    return { twoMs: overlapMs, noneMs: longestGapMs };
+  };
+  return { scene, workers, close, engineVersion: engineVersion.trim() };
+}
+
+export function publishedUrl(machine: Machine, port: number): string {
+  const address = publishedAddress(machine, port);
+  if (!address)
+    throw new Error(
+      `port ${port} of ${machine.name} is not published, so the drill cannot query it; add it to lab.published of the environment`,
+    );
+  return `http://${address}`;
+}
+
+/**
+ * Returns the problems from `lab status`, plus an unfinished worker deployment or a leased worker count other than one.
+ */
+async function platformProblems(
+  env: Environment,
+  lab: Lab,
+  engine: Engine,
+  operator: NomadOperator,
+  running: (policy: "lease") => readonly RunningWorker[],
+): Promise<string[]> {
+  const [status, deployment] = await Promise.all([
+    collectStatus(env, lab, { engine }),
+    operator.deployment(JOBS.worker).catch((error: Error) => `not known: ${error.message}`),
+  ]);
+  const workers = running("lease");
+  return [
+    ...status.problems.map(({ what }) => what).filter((what) => !what.startsWith(`${PLAIN_JOB}:`)),
+    ...(deployment === undefined || ["successful", "failed", "cancelled"].includes(deployment)
+      ? []
+      : [`${JOBS.worker}: its deployment is ${deployment}`]),
+    ...(workers.length === 1 ? [] : [`${workers.length} workers with a lease tick`]),
+  ];
+}
+
+/**
+ * Heals faults left by an earlier drill or an operator, switches traffic (including orders) to Nomad, and starts
+ * reading ticks.
+ */
+async function prepareLab(
+  breaker: FaultInjector,
+  env: Environment,
+  consul: ConsulCluster,
+  traffic: ConsulKeyOverride,
+  reader: TickReader,
+  say: (line: string) => void,
+): Promise<void> {
+  const owner = await new ConsulKeyOverride(consul, kvPaths(env.nomad.namespace).workerOwner).value();
+  if (owner !== "nomad")
+    throw new Error(
+      `the worker belongs to "${owner ?? "nobody"}", so Nomad's only stands by and there is nothing to drill; give it to Nomad: npm run gvfx -- lab up --owner nomad`,
+    );
+  await breaker.heal({}, say);
+  await traffic.set("nomad");
+  reader.start();
+}
+
+/**
+ * Waits for the leased worker's first ticks.
+ * @throws Error if none arrive, for example because the worker is not this version's test double
+ */
+async function seen(
+  reader: TickReader,
+  record: TickRecord,
+  clock: DrillClock,
+  jobs: WorkerJobs,
+  wait: (time: Duration) => Promise<void>,
+): Promise<void> {
+  await reader.waitUntilCaughtUp();
+  for (let waited = 0; record.running("lease", clock.now()).length === 0; waited += 1) {
+    if (waited > FIRST_TICK_TIMEOUT.seconds) {
+      const [worker] = await jobs.current(JOBS.worker);
+      throw new Error(
+        `no worker ticks were observed` +
+          (worker
+            ? `, although ${JOBS.worker} runs on ${worker.node}: it may stand by without the lease, ` +
+              `or its image may not be the lab's double of this version`
+            : "") +
+          `; see: npm run gvfx -- lab status. A drill needs the double (no GVFX_APP_SOURCE)`,
+      );
+    }
+    await wait(Duration.seconds(1));
+  }
+}

@@ -1,0 +1,60 @@
+/** Checks of the local machine on which gvfx runs. */
+import { statfs } from "node:fs/promises";
+import type { Environment } from "../../../../environments/schema";
+import { MIN_TERRAFORM_VERSION } from "../../../deploy/preview/prerequisites";
+import { run } from "../../../systems/run";
+import { terraformBinary } from "../../../systems/terraform/binary";
+import type { Check, CheckScope } from "../check";
+import { fail, pass } from "../../../command/outcome";
+import { compareVersions } from "../versions";
+
+const GIB = 2 ** 30;
+
+export function localMachineChecks(env: Environment, { forDeploy }: CheckScope = {}): Check[] {
+  return [...(forDeploy ? [TERRAFORM_CHECK] : []), ...diskSpaceChecks(env)];
+}
+
+const TERRAFORM_CHECK: Check = {
+  id: "here.terraform",
+  target: "this machine",
+  title: "Terraform or OpenTofu",
+  needs: [],
+  async run({ programOptions: { signal, variables } }) {
+    const binary = terraformBinary(variables);
+    const least = MIN_TERRAFORM_VERSION.join(".");
+    const fix = `Install Terraform ${least} or later; or OpenTofu, and export TERRAFORM_BINARY_NAME=tofu`;
+    const env = { ...variables, CHECKPOINT_DISABLE: "1" };
+    const result = await run(binary, ["version", "-json"], { env, signal }).catch(() => undefined);
+    const version = /"terraform_version":\s*"([^"]+)"/.exec(result?.output ?? "")?.[1];
+    if (version === undefined) return fail(`${binary} is not installed, or does not report its version`, fix);
+    return compareVersions(version, least) < 0
+      ? fail(`${binary} ${version} is older than ${least}`, fix)
+      : pass(`${binary} ${version}`);
+  },
+};
+
+/**
+ * Checks local disk space for the data move's exports, so that a shortage shows before the first deploy instead of
+ * during the move.
+ */
+function diskSpaceChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy">): Check[] {
+  if (legacy.retired) return [];
+  return [
+    {
+      id: "here.room",
+      target: "this machine",
+      title: "disk space for the data move",
+      needs: [],
+      async run() {
+        const { bavail, bsize } = await statfs(".");
+        const free = `${((bavail * bsize) / GIB).toFixed(1)} GiB are free`;
+        return bavail * bsize >= dataMove.room.bytes
+          ? pass(free)
+          : fail(
+              `${free}, and ${dataMove.room.toString()} are needed (dataMove.room)`,
+              "Free up space, or use a machine that has enough; lower dataMove.room when the data is known to be smaller",
+            );
+      },
+    },
+  ];
+}

@@ -1,0 +1,93 @@
+/** Collects the age of backups and feeds, and the expiry dates of certificates. */
+import { X509Certificate } from "node:crypto";
+import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
+import { allPairs, mayBeEmpty } from "../../../contracts/markets";
+import { JOBS } from "../../../contracts/services";
+import type { Environment } from "../../../environments/schema";
+import { gvfxInvocation } from "../../command/invocation";
+import type { MarketData } from "../../data/backfill/market-data";
+import { readCertificateExpiry } from "../../systems/certificate";
+import type { NomadClient } from "../../systems/nomad/client";
+import { LIVE_FEEDS, newestRowTime } from "../acceptance/smoke";
+import { MIN_CA_LIFETIME } from "../doctor/thresholds";
+import type { CommandHints } from "../../systems/connection";
+import type { Freshness, Expiry } from "./report";
+
+/** Returns the age of the newest backup's recovery point. */
+export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<Freshness> {
+  const { recoveryPoint, lastFailure } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
+  const { lateAfter } = env.dataPlane.backup;
+  const created = recoveryPoint || lastFailure ? undefined : await nomad.createdAt(JOBS.backup);
+  return {
+    what: "newest backup",
+    since: recoveryPoint === undefined ? undefined : new Date(recoveryPoint),
+    ...(created && { firstDue: new Date(created.getTime() + lateAfter.milliseconds) }),
+    atMost: lateAfter,
+    help: help.job(JOBS.backup),
+  };
+}
+
+/**
+ * Returns each live feed's age for the first pair that must have rows. One worker ingests all pairs, and `smoke` checks
+ * each.
+ */
+export async function feedAges(env: Environment, data: MarketData, help: CommandHints): Promise<Freshness[]> {
+  const pairs = env.markets.bingxOverride ?? allPairs(env.markets);
+  const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
+  const now = await data.now();
+  const options = { data, maxSilence: env.coverage.maxSilence, interval: env.coverage.intervals[0] };
+  return Promise.all(
+    LIVE_FEEDS.map(async (feed) => {
+      const row = await newestRowTime(options, pair, feed, now);
+      return {
+        what: `${feed} of ${pair}`,
+        since: row === undefined ? undefined : new Date(row),
+        atMost: env.coverage.maxSilence[feed],
+        help: help.log(JOBS.worker),
+      };
+    }),
+  );
+}
+
+/**
+ * Returns the expiry dates of the Nomad server certificates, and of the Nomad and Consul CAs.
+ * @param servers Nomad's API on each node
+ * @param authority Nomad's CA certificates, in PEM
+ */
+export async function readCertificateExpiries(
+  env: Environment,
+  servers: readonly { readonly node: string; readonly url: string }[],
+  authority: string | undefined,
+): Promise<Expiry[]> {
+  const gvfx = gvfxInvocation(env.name);
+  const { fallback } = env.lease;
+  const consul = fallback.enabled && fallback.authority && "pem" in fallback.authority ? fallback.authority.pem : "";
+  // Unreadable certificates are omitted here, and the caller reports them.
+  const certificates = await Promise.allSettled(servers.map(({ url }) => readCertificateExpiry(url)));
+  return [
+    ...certificates.flatMap((end, n) =>
+      end.status === "fulfilled"
+        ? [certificateExpiry(certificateName(servers[n].node), end.value, `${gvfx} rotate certificates`)]
+        : [],
+    ),
+    ...caBundleExpiry("Nomad's CA certificate", authority ?? "", `${gvfx} rotate authority`),
+    ...caBundleExpiry("Consul's CA certificate", consul, "docs/guides/rotation.md"),
+  ];
+}
+
+export const certificateName = (node: string): string => `Nomad's certificate on ${node}`;
+
+const certificateExpiry = (what: string, at: Date, help: string): Expiry => ({
+  what,
+  at,
+  renewWithin: MIN_CA_LIFETIME,
+  help,
+});
+
+/** Returns the latest expiry in a CA bundle, which holds several certificates during a rotation. */
+function caBundleExpiry(what: string, pem: string, help: string): Expiry[] {
+  const ends = (pem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? []).map((one) =>
+    Date.parse(new X509Certificate(one).validTo),
+  );
+  return ends.length === 0 ? [] : [certificateExpiry(what, new Date(Math.max(...ends)), help)];
+}

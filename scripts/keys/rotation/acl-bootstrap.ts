@@ -1,0 +1,77 @@
+/** Implements the cluster operations of a management token rotation, through Nomad's API and SSH to the app nodes. */
+import { quoted } from "../../../contracts/shell";
+import { withoutCredentials } from "../../systems/credentials";
+import type { Connection } from "../../systems/connection";
+import type { NomadEndpoint } from "../../systems/nomad/api";
+import { NomadOperator } from "../../systems/nomad/operator";
+import { runScript } from "../../systems/ssh";
+import type { Deployer } from "../../systems/terraform/terraform";
+import type { AclBootstrapClient } from "./management-token";
+import { NomadAcl } from "../../systems/nomad/acl";
+
+/**
+ * Creates the client that resets Nomad's ACL bootstrap.
+ * @param deployer supplies Nomad's CA certificate from foundation's outputs
+ */
+export function createAclBootstrapClient(
+  { env, machine, variables }: Connection,
+  deployer: Deployer,
+): AclBootstrapClient {
+  const endpoint = async (token: string): Promise<NomadEndpoint> => ({
+    addresses: [env.nomad.address],
+    namespace: env.nomad.namespace,
+    token,
+    transport: { ca: (await deployer.outputs("foundation"))["nomad-ca"] },
+  });
+  const file = `${env.nomad.dataDir}/server/acl-bootstrap-reset`;
+  const onNode = (node: string, script: string) =>
+    runScript(machine(node), script, { variables: withoutCredentials(variables) });
+  const appNodes = env.nodes.map(({ name }) => name);
+  return {
+    isManagementToken: async (token) => new NomadAcl(await endpoint(token)).hasManagementToken(),
+    async resetIndex() {
+      const { status, text } = await new NomadAcl(await endpoint("")).bootstrap();
+      // A successful response contains a token, so it is not printed. The rotation's last step deletes that token.
+      if (status === 200)
+        throw new Error(
+          "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +
+            "because an earlier rotation was killed: a management token was created but not stored. " +
+            "Fix: run the same command again, which closes the bootstrap first and deletes that token at the end",
+        );
+      const index = /reset index: (\d+)/.exec(text)?.[1];
+      if (index === undefined)
+        throw new Error(
+          `Nomad did not report its ACL bootstrap reset index (it responded: ${text.trim().slice(0, 120)}); check that it has a leader: gvfx doctor`,
+        );
+      return Number(index);
+    },
+    async open(index, token) {
+      // The leader must be an app node. The environment has no SSH login for the witness, whose host key the deploy
+      // generates.
+      const nomad = new NomadOperator(await endpoint(token));
+      const servers = await nomad.servers();
+      if (!appNodes.includes(servers.find(({ leader }) => leader)?.name ?? "")) {
+        const next = servers.find(({ name }) => appNodes.includes(name));
+        if (!next)
+          throw new Error(
+            "none of the servers is an app node, so the ACL bootstrap cannot be reset on the leader; nothing was done",
+          );
+        await nomad.transferLeadership(next.id);
+      }
+      // Write the file on both app nodes, because the leadership may move before the deploy.
+      for (const node of appNodes) await onNode(node, `umask 077; printf %s ${index} >${quoted(file)}`);
+    },
+    async close() {
+      const left = (await Promise.allSettled(appNodes.map((node) => onNode(node, `rm -f ${quoted(file)}`)))).flatMap(
+        ({ status }, index) => (status === "rejected" ? [appNodes[index]] : []),
+      );
+      if (left.length > 0)
+        throw new Error(
+          `${file} could not be removed on ${left.join(", ")}: ` +
+            `while its reset index is current, anyone who can reach Nomad's API can create a management token; ` +
+            `remove it manually, as root`,
+        );
+    },
+    deleteOtherTokens: async (token) => new NomadAcl(await endpoint(token)).deleteOtherBootstrapTokens(),
+  };
+}

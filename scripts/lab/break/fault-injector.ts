@@ -1,0 +1,475 @@
+/** Injects faults into the lab and reverts them. Active faults are recorded in the fault ledger. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Duration } from "../../../contracts/units";
+import { nomadServers, type Machine } from "../../systems/lab/machines";
+import type { ContainerNetwork } from "../../systems/docker";
+import type { NomadAllocation } from "../../systems/nomad/client";
+import { runningTasks, type RunningTask } from "../../health/inside/tasks";
+import { groupBy } from "../../command/collections";
+import { FAULTS, FaultLedger, isSameFault, type FaultRecord, type Fault } from "./ledger";
+import { isMembershipFault, MEMBERSHIP_FAULT_SCRIPTS, type MembershipFault } from "./tailnet-membership";
+import { NetworkNamespaces, type NetworkNamespacesProps } from "./namespaces";
+import {
+  CLUSTER_BLOCK_CHAINS,
+  blockClusterPortsScript,
+  MAX_PACKET_BYTES,
+  PARTITION_CHAIN,
+  partitionScript,
+  QUORUM_CHAIN,
+  blockNomadPeersScript,
+  RELAY_CHAIN,
+  forceRelayScript,
+  addDelayScript,
+  MTU_BLACK_HOLE_CHAIN,
+  dropLargePacketsScript,
+  removeChainScript,
+  removeDelayScript,
+} from "./network";
+import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET, resolveFaultTargets, type FaultTarget } from "./targets";
+
+export const FAULT_ACTIONS = [
+  "stop",
+  "kill",
+  "pause",
+  "partition",
+  "slow",
+  "restart",
+  "cut-consul",
+  "cut-nomad",
+  "crash-consul",
+  "crash-nomad",
+  "crash-engine",
+  "relay-only",
+  "small-packets",
+  "expire-key",
+  "untag",
+] as const;
+export type FaultAction = (typeof FAULT_ACTIONS)[number];
+
+/** The Nomad operations needed to inject a fault into a job. */
+export interface JobControl {
+  readonly allocations: () => Promise<readonly NomadAllocation[]>;
+  readonly restartAllocation: (id: string) => Promise<void>;
+}
+
+export interface FaultInjectorProps extends NetworkNamespacesProps {
+  readonly machines: readonly Machine[];
+  /** Access to Nomad jobs. Undefined until Nomad is deployed; faults can then target only machines. */
+  readonly jobs: JobControl | undefined;
+  /**
+   * Addresses of the container through which this machine joins the lab's tailnet.
+   * @default none: this machine connects through the container network's gateway
+   */
+  readonly operator?: { readonly tailnet: string; readonly container: string };
+  /** Record of the active faults. @default .gvfx/lab/broken.json */
+  readonly ledger?: FaultLedger;
+}
+
+export interface BreakOptions {
+  /** Packet delay added by the `slow` action. @default 200 ms */
+  readonly delay?: Duration;
+  /** Planned end of the fault. Informational. */
+  readonly until?: Date;
+}
+
+/**
+ * Packet delay of the `slow` action. It exceeds the latency of any tailnet that is not relayed through another
+ * continent.
+ */
+export const DEFAULT_PACKET_DELAY = Duration.ms(200);
+
+const FREEZE_ATTEMPTS = 4;
+const FREEZE_RETRY_INTERVAL = Duration.ms(500);
+
+/** A planned fault injection, with its ledger entry if the fault lasts until it is healed. */
+interface Injection {
+  readonly title: string;
+  readonly record?: FaultRecord;
+  readonly act: () => Promise<void>;
+}
+
+export class FaultInjector {
+  readonly ledger: FaultLedger;
+  private readonly namespaces: NetworkNamespaces;
+
+  constructor(private readonly props: FaultInjectorProps) {
+    this.namespaces = new NetworkNamespaces(props);
+    this.ledger = props.ledger ?? new FaultLedger();
+  }
+
+  /**
+   * Injects a fault into the named targets, skipping those that already have it.
+   * @returns the new ledger entries, so that the caller can heal exactly these
+   * @throws Error when a name is unknown or does not support the action (nothing is injected then), or Docker fails
+   */
+  async break(
+    action: FaultAction,
+    names: readonly string[],
+    options: BreakOptions = {},
+    report: (line: string) => void = () => undefined,
+  ): Promise<FaultRecord[]> {
+    const group = (target: FaultTarget): string | undefined =>
+      names.includes(CONSUL_SERVERS_TARGET) && target.kind === "machine" && target.machine.role === "consul"
+        ? CONSUL_SERVERS_TARGET
+        : undefined;
+    const injections = (
+      await Promise.all(
+        resolveFaultTargets(names, this.props.machines).map(async (target) =>
+          (await this.planInjections(action, target, options)).map((injection) =>
+            injection.record && group(target)
+              ? { ...injection, record: { ...injection.record, group: group(target) } }
+              : injection,
+          ),
+        ),
+      )
+    ).flat();
+    const before = this.ledger.read();
+    const holding = await Promise.all(
+      injections.map(
+        async ({ record }) =>
+          record !== undefined && before.some((entry) => isSameFault(entry, record)) && this.isFaultActive(record),
+      ),
+    );
+    const fresh = injections.filter((_, index) => !holding[index]);
+    for (const { title } of injections.filter((_, index) => holding[index])) report(`${title}: already in effect`);
+    await this.ledger.add(fresh.flatMap(({ record }) => record ?? []));
+    // Inject concurrently: stopping three servers one after another would test a different failure.
+    const results = await Promise.allSettled(fresh.map(async ({ act, title }) => (await act(), report(title))));
+    const failed = results.flatMap((result, index) =>
+      result.status === "rejected" ? [{ injection: fresh[index], error: result.reason as Error }] : [],
+    );
+    for (const { injection } of failed) if (injection.record) await this.ledger.remove(injection.record);
+    if (failed.length > 0)
+      throw new Error(
+        failed.map(({ injection, error }) => `${injection.title} did not work: ${error.message}`).join("\n") +
+          (failed.length < fresh.length
+            ? "\nThe rest worked and is recorded; undo it with: npm run gvfx -- lab heal"
+            : ""),
+      );
+    return fresh.flatMap(({ record }) => record ?? []);
+  }
+
+  /** Reverts recorded faults: all of them, those of the named targets, or exactly the given entries. Idempotent. */
+  async heal(
+    which: { readonly names?: readonly string[]; readonly entries?: readonly FaultRecord[] } = {},
+    report: (line: string) => void = () => undefined,
+  ): Promise<FaultRecord[]> {
+    const { names, entries } = which;
+    const known =
+      names && new Set([...names, ...resolveFaultTargets(names, this.props.machines).map(({ name }) => name)]);
+    const chosen = this.ledger
+      .read()
+      .filter((entry) =>
+        entries
+          ? entries.some((other) => isSameFault(entry, other))
+          : !known ||
+            known.has(entry.name) ||
+            (entry.group !== undefined && known.has(entry.group)) ||
+            known.has(this.machineName(entry.container)),
+      );
+    const byContainer = groupBy(chosen, (entry) => entry.within ?? entry.container);
+    const results = await Promise.allSettled(
+      [...byContainer.values()].map(async (list) => {
+        // A machine must be running before faults inside it can be reverted.
+        for (const entry of [...list].sort((a, b) => FAULTS.indexOf(a.fault) - FAULTS.indexOf(b.fault))) {
+          await this.undo(entry);
+          await this.ledger.remove(entry);
+          report(`${entry.name}: ${HEALED_MESSAGES[entry.fault]}`);
+        }
+      }),
+    );
+    const errors = results.flatMap((result) =>
+      result.status === "rejected" ? [(result.reason as Error).message] : [],
+    );
+    if (errors.length > 0)
+      throw new Error(
+        `some faults were not healed, and are still recorded; try again with: npm run gvfx -- lab heal\n${errors.join("\n")}`,
+      );
+    return chosen;
+  }
+
+  private serverNames(): string[] {
+    return nomadServers(this.props.machines).map(({ name }) => name);
+  }
+
+  private machineName(container: string): string {
+    return this.props.machines.find((machine) => machine.container === container)?.name ?? container;
+  }
+
+  private async planInjections(action: FaultAction, target: FaultTarget, options: BreakOptions): Promise<Injection[]> {
+    if (target.kind === "machine") return [this.planMachineInjection(action, target.machine, options)];
+    if (target.kind === "job") return this.planJobInjections(action, target.name, options);
+    if (action !== "partition")
+      throw new Error(
+        `${NOMAD_SERVERS_TARGET} can only be partitioned (from each other, so there is no quorum): ` +
+          `the servers share their machines with clients and tasks. Machines: ${action} ${this.serverNames().join(" ")}`,
+      );
+    const servers = nomadServers(this.props.machines);
+    return servers.map((machine) =>
+      this.lastingInjection(
+        "quorum",
+        machine.name,
+        machine.container,
+        options,
+        `${machine.name}: cut off from the other Nomad servers`,
+        async () => {
+          const peers = servers.filter((other) => other !== machine).map(({ address }) => address);
+          await this.namespaces.run(machine.container, (network) =>
+            blockNomadPeersScript(this.tailnet(machine, network), peers),
+          );
+        },
+        NOMAD_SERVERS_TARGET,
+      ),
+    );
+  }
+
+  private planMachineInjection(action: FaultAction, machine: Machine, options: BreakOptions): Injection {
+    const { name, container, role } = machine;
+    const { engine } = this.props;
+    const agent = action.endsWith("-nomad")
+      ? "Nomad agent"
+      : action === "crash-consul"
+        ? "Consul agent"
+        : action === "crash-engine"
+          ? "Docker daemon"
+          : undefined;
+    if (agent && role !== "node" && (role !== "witness" || action === "crash-engine"))
+      throw new Error(
+        `${name} runs no ${agent}, so ${action} does not apply there; machines that do: ${this.serverNames().join(", ")}`,
+      );
+    const docker =
+      (verb: string, ...args: string[]) =>
+      async (): Promise<void> =>
+        void (await engine.text([verb, container, ...args]));
+    const lasting = (fault: Fault, title: string, act: () => Promise<void>): Injection =>
+      this.lastingInjection(fault, name, container, options, `${name}: ${title}`, act);
+    switch (action) {
+      case "restart":
+        return { title: `${name}: restarted`, act: docker("restart") };
+      case "stop":
+        return lasting(action, "stopped", docker("stop"));
+      case "kill":
+        return lasting(action, "killed", docker("kill"));
+      case "pause":
+        return lasting(action, "paused", () => this.freeze(container));
+      case "partition":
+        return lasting(action, "cut off from the network", () =>
+          this.namespaces.run(container, (network) =>
+            partitionScript(this.props.operator ? { ...network, gateway: this.props.operator.container } : network),
+          ),
+        );
+      case "cut-consul":
+        return lasting(action, "cut off from Consul", () =>
+          this.namespaces.run(container, (network) =>
+            blockClusterPortsScript(this.tailnet(machine, network), "consul"),
+          ),
+        );
+      case "cut-nomad":
+        return lasting(action, "cut off from Nomad", () =>
+          this.namespaces.run(container, (network) => blockClusterPortsScript(this.tailnet(machine, network), "nomad")),
+        );
+      case "crash-consul":
+      case "crash-engine":
+      case "crash-nomad": {
+        const [unit, ...others] = UNITS_BY_CRASH_FAULT[action];
+        // Also stop the unit, or systemd would restart it two seconds later. Containers keep running.
+        const script = `systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${[...others, unit].join(" ")}`;
+        return lasting(action, `${agent} killed, and not started again`, docker("exec", "sh", "-c", script));
+      }
+      case "relay-only":
+      case "small-packets": {
+        this.requireControlContainer(action);
+        const script = action === "relay-only" ? forceRelayScript : dropLargePacketsScript;
+        return lasting(action, TAILNET_FAULT_MESSAGES[action], () => this.namespaces.run(container, script));
+      }
+      case "expire-key":
+      case "untag":
+        this.requireControlContainer(action);
+        return lasting(action, TAILNET_FAULT_MESSAGES[action], () => this.runMembershipScript(action, name, "break"));
+      case "slow": {
+        const delay = options.delay ?? DEFAULT_PACKET_DELAY;
+        return lasting(action, `slowed by ${delay}`, () =>
+          this.namespaces.run(container, (network) => addDelayScript(network, delay)),
+        );
+      }
+    }
+  }
+
+  /** Returns the container of the tailnet's control server. @throws Error when the lab has no tailnet */
+  private requireControlContainer(action: string): string {
+    const control = this.props.machines.find(({ role }) => role === "control");
+    if (!control)
+      throw new Error(
+        `${action} is a fault of a tailnet, and this lab has a container network in place of one; nothing was done`,
+      );
+    return control.container;
+  }
+
+  private async runMembershipScript(fault: MembershipFault, machine: string, act: "break" | "heal"): Promise<void> {
+    await this.props.engine.text([
+      "exec",
+      this.requireControlContainer(fault),
+      "sh",
+      "-c",
+      MEMBERSHIP_FAULT_SCRIPTS[fault][act](machine),
+    ]);
+  }
+
+  /**
+   * Returns the network that cluster agents communicate over: the tailnet if the lab has one, else the container
+   * network.
+   */
+  private tailnet({ address }: Machine, network: ContainerNetwork): ContainerNetwork {
+    const { operator } = this.props;
+    return operator ? { ...network, address, prefixLength: 32, gateway: operator.tailnet } : network;
+  }
+
+  /** Pauses a container, with retries: the kernel cannot freeze a process that is waiting for disk I/O. */
+  private async freeze(container: string): Promise<void> {
+    for (let left = FREEZE_ATTEMPTS; ; left--) {
+      try {
+        await this.props.engine.text(["pause", container]);
+        return;
+      } catch (error) {
+        if (left === 1 || !/unable to freeze/.test((error as Error).message)) throw error;
+        await sleep(FREEZE_RETRY_INTERVAL.milliseconds);
+      }
+    }
+  }
+
+  private async planJobInjections(action: FaultAction, job: string, options: BreakOptions): Promise<Injection[]> {
+    const { jobs, engine, machines } = this.props;
+    if (action === "stop" || action === "partition" || action === "slow")
+      throw new Error(
+        `${job} is a job, and a job cannot be ${{ stop: "stopped here: Nomad would start it again at once, which is what kill shows", partition: "partitioned by itself: cut off the machine it runs on", slow: "slowed by itself: slow the machine it runs on" }[action]}. Jobs can be killed, paused or restarted`,
+      );
+    if (action !== "kill" && action !== "pause" && action !== "restart")
+      throw new Error(`${action} is done to a machine, and ${job} is a job: name the machine that it runs on`);
+    if (!jobs)
+      throw new Error(`the jobs are not deployed, so ${job} cannot be found; bring the lab up with: npm run lab`);
+    const tasks = runningTasks(await jobs.allocations(), machines, job);
+    if (tasks.length === 0)
+      throw new Error(
+        `no task of ${job} runs, so there is nothing to ${action}; see why with: npm run gvfx -- lab status`,
+      );
+    const where = ({ task, node, allocation }: RunningTask): string =>
+      `${job}: task ${task} of allocation ${allocation.slice(0, 8)} on ${node.name}`;
+    if (action === "restart")
+      return [...new Map(tasks.map((task) => [task.allocation, task])).values()].map((task) => ({
+        title: `${job}: allocation ${task.allocation.slice(0, 8)} on ${task.node.name} restarted`,
+        act: () => jobs.restartAllocation(task.allocation),
+      }));
+    const inner = (task: RunningTask<Machine>, verb: string) => async (): Promise<void> =>
+      void (await engine.inside(task.node.container).text([verb, task.container]));
+    if (action === "kill") return tasks.map((task) => ({ title: `${where(task)} killed`, act: inner(task, "kill") }));
+    return tasks.map((task) => {
+      const injection = this.lastingInjection(
+        "task-pause",
+        job,
+        task.container,
+        options,
+        `${where(task)} paused`,
+        inner(task, "pause"),
+      );
+      return { ...injection, record: { ...injection.record!, within: task.node.container } };
+    });
+  }
+
+  private lastingInjection(
+    fault: Fault,
+    name: string,
+    container: string,
+    { until }: BreakOptions,
+    title: string,
+    act: () => Promise<void>,
+    group?: string,
+  ): Injection {
+    return {
+      title,
+      act,
+      record: {
+        fault,
+        name,
+        container,
+        since: new Date().toISOString(),
+        ...(group ? { group } : {}),
+        ...(until ? { until: until.toISOString() } : {}),
+      },
+    };
+  }
+
+  /**
+   * Whether a recorded fault is still in effect; an operator may have started the machine manually. Always false for
+   * network faults, so that they are injected again: a restart clears them silently.
+   */
+  private async isFaultActive({ fault, container, within }: FaultRecord): Promise<boolean> {
+    const [state] = await (within ? this.props.engine.inside(within) : this.props.engine).inspect([container]);
+    if (fault === "stop" || fault === "kill") return state?.running === false;
+    return (fault === "pause" || fault === "task-pause") && state?.paused === true;
+  }
+
+  /** Reverts one fault. Idempotent; does nothing if the container was removed. */
+  private async undo({ fault, container, within }: FaultRecord): Promise<void> {
+    // Membership faults are stored on the control server, so the machine need not be running.
+    if (isMembershipFault(fault)) return this.runMembershipScript(fault, this.machineName(container), "heal");
+    const engine = within ? this.props.engine.inside(within) : this.props.engine;
+    if (within && !(await this.props.engine.inspect([within]))[0]?.running) return;
+    const [state] = await engine.inspect([container]);
+    if (!state) return;
+    if (fault === "pause" || fault === "task-pause") {
+      if (state.paused) await engine.text(["unpause", container]);
+    } else if (fault === "stop" || fault === "kill") {
+      if (!state.running) await engine.text(["start", container]);
+    } else if (state.running) {
+      // Only for running containers: stopping one discards its network namespace, and the fault with it.
+      if (isCrashFault(fault))
+        await engine.text(["exec", container, "systemctl", "start", ...UNITS_BY_CRASH_FAULT[fault]]);
+      else
+        await this.namespaces.run(
+          container,
+          fault === "slow" ? removeDelayScript : () => removeChainScript(CHAIN_BY_FAULT[fault]),
+        );
+    }
+  }
+}
+
+/** systemd units of each crash fault: first the unit to kill, then any that would restart it. */
+const UNITS_BY_CRASH_FAULT = {
+  "crash-consul": ["consul"],
+  "crash-nomad": ["nomad"],
+  "crash-engine": ["docker", "docker.socket"],
+} as const;
+const TAILNET_FAULT_MESSAGES = {
+  "relay-only": "reaches its peers only through the relay",
+  "small-packets": `loses packets of more than ${MAX_PACKET_BYTES} bytes`,
+  "expire-key": "its tailnet key has expired",
+  untag: "its tags are removed, and with them the access that the policy grants",
+} as const;
+const isCrashFault = (fault: string): fault is keyof typeof UNITS_BY_CRASH_FAULT =>
+  Object.hasOwn(UNITS_BY_CRASH_FAULT, fault);
+const CHAIN_BY_FAULT = {
+  partition: PARTITION_CHAIN,
+  quorum: QUORUM_CHAIN,
+  "cut-consul": CLUSTER_BLOCK_CHAINS.consul,
+  "cut-nomad": CLUSTER_BLOCK_CHAINS.nomad,
+  "relay-only": RELAY_CHAIN,
+  "small-packets": MTU_BLACK_HOLE_CHAIN,
+} as const;
+const HEALED_MESSAGES: Readonly<Record<Fault, string>> = {
+  stop: "started",
+  kill: "started",
+  pause: "resumed",
+  partition: "back in the network",
+  quorum: "reaches the other Nomad servers again",
+  slow: "no longer slow",
+  "cut-consul": "reaches Consul again",
+  "cut-nomad": "reaches Nomad again",
+  "crash-consul": "its Consul agent is started",
+  "crash-nomad": "its Nomad agent is started",
+  "crash-engine": "its Docker daemon is started",
+  "relay-only": "reaches its peers directly again",
+  "small-packets": "large packets pass again",
+  "expire-key": "its key is valid again, and does not expire",
+  untag: "has its tags again",
+  "task-pause": "its task is resumed",
+};

@@ -1,0 +1,46 @@
+/** Seeds the lab's pre-existing cluster with Nomad jobs and a Consul key that must survive adoption by the platform. */
+import { FOREIGN_VOLUME } from "../../constructs/lab/existing";
+import { CLIENT } from "../../constructs/lab/members";
+import { containerName } from "../../constructs/lab/names";
+import { loadShellScript } from "../../constructs/shell-script";
+import { CLUSTER_PORTS } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import type { Environment } from "../../environments/schema";
+import { pollUntil } from "../command/poll";
+import { run } from "../systems/run";
+
+export const EXISTING_CONSUL_KEY = "theirs/greeting";
+/** Host path that the job "reports" mounts. The job appends to a log there every second. */
+export const EXISTING_JOB_HOST_PATH = "/srv/reports";
+/** Time allowed for Consul and Nomad to elect leaders, which they do only after the tailnet has assigned addresses. */
+const CLUSTER_READY_TIMEOUT = Duration.minutes(3);
+
+/**
+ * Starts the non-platform jobs and writes the Consul key. Runs only once: after adoption, Nomad requires TLS.
+ * @param image any image with a shell that the nodes can pull
+ */
+export async function seedExistingCluster(env: Environment, consulToken: string, image: string): Promise<string> {
+  const node = env.nodes[1].name;
+  const script = loadShellScript("scripts/lab/seed-existing-cluster.sh", {
+    NOMAD_ADDR: `http://${env.nodes[1].tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`,
+    SERVERS: env.consul.servers.join(" "),
+    CONSUL_TOKEN: consulToken,
+    CONSUL_KEY: EXISTING_CONSUL_KEY,
+    NODE: node,
+    CLIENT,
+    VOLUME: FOREIGN_VOLUME,
+    IMAGE: image,
+    HOST_PATH: EXISTING_JOB_HOST_PATH,
+  });
+  const failure = await pollUntil(
+    () =>
+      run("docker", ["exec", "--interactive", containerName(node), "sh", "-e"], { input: script }).then(
+        () => undefined,
+        (error: Error) => error,
+      ),
+    (error) => error === undefined,
+    { ms: CLUSTER_READY_TIMEOUT.milliseconds, everyMs: 3_000 },
+  );
+  if (failure) throw new Error(`${failure.message}\nFix: see npm run gvfx -- lab logs ${node} --unit nomad`);
+  return `reports on ${node}, batch on ${CLIENT}`;
+}

@@ -1,0 +1,113 @@
+/** Implements the operations of an outage test against the local lab. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { Environment, Lab } from "../../../environments/schema";
+import { connect } from "../../systems/connect";
+import { readLabAccess } from "../../systems/lab/credentials";
+import { createLabFaultInjector } from "../break/command";
+import { Engine } from "../../systems/docker";
+import { readSecretValue } from "../../systems/secrets";
+import { startLoad } from "../load/generator";
+import { labMachines, publishedAddress } from "../../systems/lab/machines";
+import { labClients } from "../../systems/lab/clients";
+import { collectStatus } from "../status/collect";
+import { runningTasks } from "../../health/inside/tasks";
+import type { Outage, OutageOperations, TaskContainer } from "./outage";
+import { lastTemplateRetry } from "./template-retries";
+
+/** Request rate to each node's gateway: enough to detect a one-second gap, while adding negligible load. */
+const REQUESTS_PER_SECOND = 5;
+/** Paths to request: one that the API serves by itself, and one that queries Convex. */
+const READ_PATHS = ["/health", "/ops/ingestion/runs?page_size=1"];
+/** Journal lines to search: twenty minutes of output from a Nomad agent that logs errors continuously. */
+const JOURNAL_LINES = 20_000;
+/** Retry messages to parse: more than all templates on a node can log during the longest backoff. */
+const RETRY_LINES = 500;
+
+export async function createLabOutageOperations(
+  env: Environment,
+  lab: Lab,
+  write: (line: string) => void,
+  engine = new Engine(),
+): Promise<OutageOperations> {
+  const access = readLabAccess(env);
+  const machines = labMachines(env, lab);
+  const nodes = machines.filter(({ role }) => role === "node");
+  const breaker = createLabFaultInjector(env, lab, engine);
+  const { nomad } = labClients(env, lab, access);
+  if (!nomad)
+    throw new Error("the jobs are not deployed, so an outage would show nothing; bring the lab up with: npm run lab");
+  // Read the token now: it is unavailable while OpenBao is down.
+  const token = await readSecretValue(connect(env), "API_TOKEN");
+  const faultsByOutage = new Map<Outage, Awaited<ReturnType<typeof breaker.break>>>();
+
+  const containers = async (): Promise<Map<string, string>> => {
+    const lists = await Promise.all(
+      nodes.map(({ container }) =>
+        engine.inside(container).lines(["ps", "--no-trunc", "--format", "{{.ID}} {{.Names}}"]),
+      ),
+    );
+    return new Map(
+      lists
+        .flat()
+        .map((line) => line.split(" "))
+        .map(([id, name]) => [name, id]),
+    );
+  };
+  return {
+    write,
+    now: Date.now,
+    wait: (time, signal) => pause(time.milliseconds, undefined, { signal }).catch(() => undefined),
+    status: () => collectStatus(env, lab, { engine }),
+    tasks: async () => {
+      const [allocations, ids, running] = await Promise.all([nomad.allocations(), nomad.jobIds(), containers()]);
+      const jobs = await Promise.all(ids.map((id) => nomad.job(id)));
+      const lasting = new Set(
+        jobs
+          .filter(({ type, periodic, stopped }) => (type === "service" || type === "system") && !periodic && !stopped)
+          .map(({ id }) => id),
+      );
+      return runningTasks(allocations, machines)
+        .filter(({ job }) => lasting.has(job))
+        .flatMap(({ job, node, task, container }): TaskContainer[] => {
+          const id = running.get(container);
+          return id ? [{ name: `${job} on ${node.name}: ${task}`, id }] : [];
+        });
+    },
+    running: async () => new Set((await containers()).values()),
+    startOutage: async (outage) =>
+      void faultsByOutage.set(outage, await breaker.break(outage === "nomad-servers" ? "partition" : "stop", [outage])),
+    endOutage: async (outage) =>
+      void (await breaker.heal(
+        faultsByOutage.has(outage) ? { entries: faultsByOutage.get(outage) } : { names: [outage] },
+      )),
+    traffic: (signal) =>
+      Promise.all(
+        nodes.map((node) => {
+          const address = publishedAddress(node, env.ports.api);
+          if (!address)
+            throw new Error(
+              `the API's port ${env.ports.api} of ${node.name} is not published, so no request can reach it; add it to lab.published of the environment`,
+            );
+          return startLoad({ url: `http://${address}`, rate: REQUESTS_PER_SECOND, reads: READ_PATHS, token, signal })
+            .done;
+        }),
+      ),
+    lastTemplateRetry: async () => {
+      const due = await Promise.all(
+        nodes.map(async ({ container }) =>
+          lastTemplateRetry(
+            await engine.lines([
+              "exec",
+              container,
+              "sh",
+              "-c",
+              `journalctl -u nomad -n ${JOURNAL_LINES} | grep -F '(retry attempt' | tail -n ${RETRY_LINES}`,
+            ]),
+          ),
+        ),
+      );
+      const known = due.flatMap((time) => time ?? []);
+      return known.length === 0 ? undefined : Math.max(...known);
+    },
+  };
+}

@@ -1,0 +1,77 @@
+/**
+ * Computes the duration of the freeze, and builds the evidence record that a data move stores with its verdict in
+ * Consul.
+ */
+import { z } from "zod";
+import { parseJson } from "../../command/json";
+import type { StepContext, StepTime } from "./step";
+
+/** ISO 8601 timestamps of the freeze's milestones. Each is undefined until it is reached. */
+export interface FreezeTimes {
+  /** When trading was halted. */
+  readonly halted: string | undefined;
+  /** When the legacy worker and API were stopped. */
+  readonly stopped: string | undefined;
+  /** When the legacy worker and API were running again. */
+  readonly started: string | undefined;
+  /** When the kill switch was restored to its previous state. */
+  readonly over: string | undefined;
+}
+
+export function freezeTimes(times: readonly StepTime[]): FreezeTimes {
+  const time = (step: string): StepTime | undefined => times.find((it) => it.step === step);
+  return {
+    halted: time("halt-trading")?.began,
+    stopped: time("stop")?.began,
+    started: time("start")?.done,
+    over: time("resume-trading")?.done,
+  };
+}
+
+export const secondsBetween = (from: string | undefined, to: string | undefined): number | undefined =>
+  from === undefined || to === undefined ? undefined : (Date.parse(to) - Date.parse(from)) / 1_000;
+
+/**
+ * Returns the move's evidence record as JSON, without secrets. A Consul value holds up to 512 KiB, and each table adds
+ * about 150 bytes.
+ */
+export function evidenceRecord(context: StepContext): string {
+  const { move, environment, world, fact, optionalFact: maybe, settings } = context;
+  const snapshot = fact("export");
+  const times = context.times();
+  const freeze = freezeTimes(times);
+  return JSON.stringify({
+    version: 1,
+    move,
+    environment,
+    at: world.clock.now().toISOString(),
+    app: maybe("functions")?.app,
+    from: world.source.address,
+    to: world.target.address,
+    convexUrl: settings.convexUrl,
+    snapshot: { bytes: snapshot.bytes, sha256: snapshot.sha256, tables: snapshot.tables, files: snapshot.files },
+    criticalTables: Object.fromEntries(
+      settings.criticalTables.map((table) => [
+        table,
+        snapshot.tables.find(({ name }) => name === table)?.documents ?? 0,
+      ]),
+    ),
+    compared: maybe("compare"),
+    closedRuns: maybe("close-runs")?.closed,
+    timescale: maybe("timescale") ?? null,
+    leftBehind: maybe("preflight")?.leftBehind,
+    freeze: {
+      ...freeze,
+      haltedSeconds: secondsBetween(freeze.halted, freeze.over),
+      stoppedSeconds: secondsBetween(freeze.stopped, freeze.started),
+    },
+    steps: times,
+  });
+}
+
+const recordMoveIdSchema = z.object({ move: z.string() });
+
+/** Returns the id of the move that wrote an evidence record, or undefined if the record is missing or invalid. */
+export function parseMoveId(record: string | undefined): string | undefined {
+  return record === undefined ? undefined : recordMoveIdSchema.safeParse(parseJson(record)).data?.move;
+}

@@ -1,0 +1,144 @@
+/** Summarizes a data move's status, and formats it for the terminal. */
+import { formatElapsed } from "../../command/format";
+import type { HaltEstimate } from "./estimate";
+import type { JournalEntry } from "./journal";
+import { latestEstimate } from "./measurements";
+import { HALT_AGAIN_STEP, replayJournal, hasThawStarted, type JournalState } from "./state";
+import { MOVE_STEPS } from "./plan";
+import { freezeTimes, secondsBetween } from "./evidence-record";
+import type { MoveSettings } from "./step";
+
+export interface MoveStatus {
+  readonly move: string;
+  readonly state: JournalState["state"];
+  readonly app: string;
+  readonly steps: readonly {
+    readonly step: string;
+    readonly title: string;
+    readonly state: "done" | "begun" | "undone" | "waiting";
+    readonly seconds: number | undefined;
+  }[];
+  readonly failure: JournalState["failure"];
+  /** Whether trading is currently halted, and whether the legacy worker and API are currently stopped. */
+  readonly now: { readonly halted: boolean; readonly stopped: boolean };
+  /**
+   * Duration of the trading halt, so far or in total. After an undo that follows the thaw, this is the undo's own halt.
+   */
+  readonly haltedSeconds: number | undefined;
+  /** How long the legacy worker and API were stopped, so far or in total. */
+  readonly stoppedSeconds: number | undefined;
+  /** The trading halt that was estimated before the freeze. */
+  readonly estimate: HaltEstimate | undefined;
+  readonly next: readonly string[];
+}
+
+/**
+ * Computes a move's status from its journal.
+ * @param now the end time for durations that are still running
+ */
+export function moveStatus(
+  entries: readonly JournalEntry[],
+  { commands }: Pick<MoveSettings, "commands">,
+  now: Date,
+): MoveStatus {
+  const [start] = entries;
+  if (start?.event !== "start")
+    throw new Error("the journal's first entry is not the start of a move. Fix: inspect the journal");
+  const journalState = replayJournal(entries);
+  const { state, done, begun, undone, times, failure } = journalState;
+  const freeze = freezeTimes(times);
+  // When an undo reverts a halt or a stop, that period ends at the undo step's completion.
+  const undoneAt = (step: string): string | undefined =>
+    entries.find((entry) => entry.event === "undo-done" && entry.step === step)?.at;
+  const undoBegan = (step: string): string | undefined =>
+    entries.find((entry) => entry.event === "undo-begin" && entry.step === step)?.at;
+  // An undo after the thaw halts trading and stops the processes a second time. That halt counts from the completion of
+  // its step.
+  const again = { halted: undoneAt(HALT_AGAIN_STEP), stopped: undoBegan("start") };
+  const from = { halted: again.halted ?? freeze.halted, stopped: again.stopped ?? freeze.stopped };
+  const until = {
+    halted: undoneAt("halt-trading") ?? (again.halted === undefined ? freeze.over : undefined),
+    stopped: undoneAt("stop") ?? (again.stopped === undefined ? freeze.started : undefined),
+  };
+  const isOngoing = state === "open" || state === "undoing";
+  const open = isOngoing ? now.toISOString() : entries.at(-1)!.at;
+  return {
+    move: start.move,
+    state,
+    app: start.options.app,
+    steps: MOVE_STEPS.map(({ id, title }) => {
+      const time = times.find(({ step }) => step === id);
+      return {
+        step: id,
+        title,
+        state: undone.has(id)
+          ? ("undone" as const)
+          : done.has(id)
+            ? ("done" as const)
+            : begun.has(id)
+              ? ("begun" as const)
+              : ("waiting" as const),
+        seconds: secondsBetween(time?.began, time?.done),
+      };
+    }),
+    failure,
+    now: {
+      halted: isOngoing && from.halted !== undefined && until.halted === undefined,
+      stopped: isOngoing && from.stopped !== undefined && until.stopped === undefined,
+    },
+    haltedSeconds: secondsBetween(from.halted, until.halted ?? open),
+    stoppedSeconds: secondsBetween(from.stopped, until.stopped ?? open),
+    estimate: latestEstimate(Object.fromEntries(done)),
+    next: nextCommands(journalState, commands),
+  };
+}
+
+function nextCommands(journalState: JournalState, { resume, undo }: MoveSettings["commands"]): string[] {
+  if (journalState.state === "undoing") return [`finish the undo: ${undo}`];
+  if (journalState.state !== "open") return [];
+  if (!hasThawStarted(journalState)) return [`resume: ${resume}`, `or undo: ${undo}`];
+  return [`resume: ${resume}`, `or undo, discarding the writes since the thaw: ${undo} --give-up-new-writes`];
+}
+
+const STATE_LABELS: Readonly<Record<JournalState["state"], string>> = {
+  open: "not finished",
+  undoing: "being undone",
+  undone: "undone",
+  finished: "finished",
+};
+const STEP_MARKS = { done: "done  ", begun: "BEGUN ", undone: "undone", waiting: "      " } as const;
+
+export function formatStatus(status: MoveStatus): string {
+  const over = status.state === "finished" || status.state === "undone";
+  return [
+    `Data move ${status.move}: ${STATE_LABELS[status.state]}`,
+    `  app  ${status.app}`,
+    ...status.steps
+      .filter(({ state }) => !over || state !== "waiting")
+      .map(
+        ({ title, state, seconds: took }) =>
+          `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatElapsed(took * 1_000)}`}`,
+      ),
+    ...formatFreeze(status),
+    ...(status.failure
+      ? [
+          `  stopped at "${MOVE_STEPS.find(({ id }) => id === status.failure?.step)?.title ?? status.failure.step}": ${status.failure.message}`,
+        ]
+      : []),
+    ...status.next.map((line) => `  ${line}`),
+  ].join("\n");
+}
+
+/**
+ * Formats how long the processes were stopped and trading was halted, and highlights either if it is still in effect.
+ */
+export function formatFreeze({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
+  const line = (what: string, took: number | undefined, isOngoing: boolean): string[] =>
+    took === undefined
+      ? []
+      : [`  ${what} ${isOngoing ? "FOR" : "for"} ${formatElapsed(took * 1_000)}${isOngoing ? " NOW" : ""}`];
+  return [
+    ...line("legacy worker and API stopped", stoppedSeconds, now.stopped),
+    ...line("trading halted", haltedSeconds, now.halted),
+  ];
+}

@@ -1,0 +1,300 @@
+/** Checks that the legacy host still uses its own Convex, and that no other client writes to the platform's. */
+import { existsSync } from "node:fs";
+import { refusalError, type MoveSettings, type StepContext } from "../step";
+import { isOn } from "../../../../contracts/app-store";
+import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_SWITCHES } from "../../../systems/legacy/variables";
+import type { SideAssignments, MoveWorld } from "../world";
+import {
+  WRITER_PROCESSES,
+  describeUnreadableConvexUrl,
+  type HostStatus,
+  type WriterProcess,
+} from "../../../systems/legacy/types";
+
+const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
+
+/**
+ * Returns whether a URL used on the legacy host points at legacy's own Convex. A loopback address counts as that host's
+ * address.
+ */
+export function isLegacyConvexUrl(url: string, { sourceUrl, hostAddress }: MoveSettings): boolean {
+  if (!URL.canParse(url)) return false;
+  const [one, other] = [new URL(url), new URL(sourceUrl)];
+  const host = LOOPBACK_HOSTS.includes(one.hostname) ? hostAddress : one.hostname;
+  return one.port === other.port && one.protocol === other.protocol && host === other.hostname;
+}
+
+export interface EnabledTimescaleFlag {
+  readonly key: string;
+  /**
+   * The running processes that have the flag enabled although no env file enables it: it came from a systemd unit, a
+   * shell, or an earlier version of a file. Empty if an env file enables it.
+   */
+  readonly onlyOf: readonly WriterProcess[];
+}
+
+/**
+ * Returns the `TIMESCALE_*` flags that are enabled in an env file or in a running legacy process.
+ * @param values the effective values of the env files
+ */
+export function findEnabledTimescaleFlags(
+  values: Readonly<Record<string, string>>,
+  host: HostStatus | undefined,
+): EnabledTimescaleFlag[] {
+  return TIMESCALE_SWITCHES.flatMap((key) => {
+    const running = WRITER_PROCESSES.filter((writer) => isOn(host?.writers[writer].variables[key]));
+    if (isOn(values[key])) return [{ key, onlyOf: [] }];
+    return running.length > 0 ? [{ key, onlyOf: running }] : [];
+  });
+}
+
+/**
+ * Verifies that `dataMove.convexUrl` leads from the legacy host to the platform's Convex, by comparing import ids. That
+ * host may resolve the name differently, and its processes must not be pointed at a Convex without the data.
+ * @param imported whether this move's import has completed. Before that, both lists may be empty, which proves nothing
+ * @throws UserError if the legacy host reaches a different Convex, or none
+ */
+export async function requireHostReachesTarget(
+  { world, settings }: Pick<StepContext, "world" | "settings">,
+  imported = true,
+): Promise<void> {
+  const { convexUrl } = settings;
+  const fixHint = `Check on the legacy host: ping -c 1 ${new URL(convexUrl).hostname}; curl ${convexUrl}/version. Fix: correct name resolution there, or dataMove.convexUrl`;
+  const [targetImports, importsSeenByHost] = await Promise.all([
+    world.target.imports(),
+    world.importsFromHost(convexUrl).catch((error: Error) => {
+      throw refusalError([
+        `the legacy host cannot verify that ${convexUrl} (dataMove.convexUrl) is the platform's Convex: ${error.message}. ${fixHint}`,
+      ]);
+    }),
+  ]);
+  if (imported && targetImports.length === 0)
+    throw refusalError([
+      `the platform's Convex, ${world.target.address}, shows no completed import, ` +
+        `although this move has just imported into it. Its imports identify it, ` +
+        `so it is unknown whether the legacy host reaches it at ${convexUrl}. Fix: check its log; ` +
+        `then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
+    ]);
+  if (targetImports.join() !== importsSeenByHost.join())
+    throw refusalError([
+      `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ${world.target.address}: its count of completed imports is ${importsSeenByHost.length}${importsSeenByHost.length > 0 ? `, ${importsSeenByHost.at(-1)} among them` : ""}, and the platform's ${targetImports.length}${targetImports.length > 0 ? `, ${targetImports.at(-1)} among them` : ""}. The legacy processes would write to the wrong one. ${fixHint}`,
+    ]);
+}
+
+/** Returns a problem, with its fix, for each of Nomad's worker and API that is writing to the platform's Convex. */
+export function ownerProblems(owners: SideAssignments, { commands }: MoveSettings): string[] {
+  return [
+    ...(owners.worker === "nomad"
+      ? [
+          `worker-owner is nomad: Nomad's worker is writing to the platform's Convex. Fix: give the worker to legacy first: ${commands.giveBack}`,
+        ]
+      : []),
+    ...(owners.traffic === "nomad"
+      ? [
+          `traffic goes to Nomad's API, which writes to the platform's Convex. Fix: send it to legacy first: ${commands.trafficBack}`,
+        ]
+      : []),
+  ];
+}
+
+/**
+ * Verifies that neither the worker nor the traffic is assigned to Nomad, which would write to the data being replaced.
+ * @throws UserError if either is; also throws if Consul cannot be read
+ */
+export async function requireLegacyOwner({ keys }: MoveWorld, settings: MoveSettings): Promise<void> {
+  const problems = ownerProblems(await keys.owners(), settings);
+  if (problems.length > 0) throw refusalError(problems);
+}
+
+/**
+ * Starts the given legacy processes. For the worker, checks just before and just after the start that legacy owns it,
+ * because the guardian or an operator may have reassigned it.
+ */
+export async function startWriters(
+  { world, settings }: Pick<StepContext, "world" | "settings">,
+  writers: readonly WriterProcess[],
+): Promise<void> {
+  const requireWorkerOwnership = async (done: string): Promise<void> => {
+    const { worker } = await world.keys.owners();
+    // If the worker-owner key does not exist, only legacy can run the worker.
+    if (worker === undefined || worker === "legacy") return;
+    if (done !== "") await world.host.stop("worker");
+    throw refusalError([
+      `worker-owner is ${worker}, and the legacy worker starts only when legacy is the owner: two workers would ingest and reconcile twice. ` +
+        `${done || "Nothing was started"}. Fix: give the worker to legacy, and retry: ${settings.commands.giveBack}`,
+    ]);
+  };
+  const startsWorker = writers.includes("worker");
+  if (startsWorker) await requireWorkerOwnership("");
+  await world.host.start(writers);
+  if (startsWorker) await requireWorkerOwnership("It was stopped again");
+}
+
+/**
+ * Verifies that started legacy processes are still running, since one may exit right after its start.
+ * @throws UserError if any of `wanted` is not running
+ */
+export async function requireRunning({ host }: MoveWorld, wanted: readonly WriterProcess[]): Promise<void> {
+  const { writers } = await host.inspect();
+  const stopped = wanted.filter((writer) => !writers[writer].running || !writers[writer].ours);
+  if (stopped.length > 0)
+    throw refusalError(
+      stopped.map(
+        (writer) =>
+          `the legacy ${writer} is not running although it was started. Fix: check its log on the legacy host`,
+      ),
+    );
+}
+
+/**
+ * Verifies that legacy's own Convex still matches the move's snapshot, before an undo points legacy back at it.
+ * @throws UserError listing the differences
+ */
+export async function requireSourceUnchanged({ world, fact, settings, say }: StepContext): Promise<void> {
+  const { file, tables } = fact("export");
+  const fix = `restore the snapshot, and retry: ${settings.commands.import("legacy", file)}`;
+  const counts = await world.source.counts().catch((error: Error) => {
+    throw refusalError([
+      `legacy's own Convex (${world.source.address}) does not respond, and the undo needs it: ${error.message}. Nothing was changed. Fix: start it, and retry`,
+    ]);
+  });
+  const wrong = tables.flatMap(({ name, documents }) =>
+    name.startsWith("_") || (counts.get(name) ?? 0) === documents
+      ? []
+      : [`${name}: ${documents} rows in the snapshot, but it has ${counts.get(name) ?? 0}`],
+  );
+  if (wrong.length === 0 && existsSync(file)) wrong.push(...(await world.source.compare(file)));
+  if (wrong.length > 0)
+    throw refusalError([
+      `legacy's own Convex no longer matches the move's snapshot (${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). Nothing was changed. Fix: ${fix}`,
+    ]);
+  say(`legacy's own Convex matches the move's snapshot: ${tables.length} tables`);
+}
+
+/** Returns a problem for each of the move's env files whose CONVEX_URL does not point at legacy's own Convex. */
+export async function findMisdirectedEnvFiles({
+  world,
+  settings,
+  optionalFact: maybe,
+}: StepContext): Promise<string[]> {
+  const found: { readonly path: string; readonly url: string }[] = [];
+  for (const { path, keys } of maybe("preflight")?.envFiles ?? []) {
+    if (!keys.includes(CONVEX_URL_VARIABLE)) continue;
+    const { [CONVEX_URL_VARIABLE]: url } = await world.host.envValues(path, [CONVEX_URL_VARIABLE]);
+    if (url !== undefined) found.push({ path, url });
+  }
+  // The first file takes precedence. Later files may name any Convex except the platform's, which is about to be
+  // emptied.
+  return found.flatMap(({ path, url }, index) =>
+    isLegacyConvexUrl(url, settings) || (index > 0 && url !== settings.convexUrl)
+      ? []
+      : [
+          `${path} on the legacy host sets ${CONVEX_URL_VARIABLE}=${url}, which is not legacy's own Convex. Fix: set it to ${settings.sourceUrl}`,
+        ],
+  );
+}
+
+/** Returns a problem for each running legacy process whose CONVEX_URL is unknown, or is not legacy's own Convex. */
+export async function findMisdirectedWriters({
+  world,
+  settings,
+}: Pick<StepContext, "world" | "settings">): Promise<string[]> {
+  const { writers } = await world.host.inspect();
+  return WRITER_PROCESSES.flatMap((writer) => {
+    const { running, convexUrl } = writers[writer];
+    if (!running) return [];
+    if (convexUrl === undefined) return [describeUnreadableConvexUrl(writer)];
+    return isLegacyConvexUrl(convexUrl, settings)
+      ? []
+      : [
+          `the legacy ${writer} (process ${running.pid}) writes to ${convexUrl}, which is not legacy's own Convex: ` +
+            `another file or its unit sets ${CONVEX_URL_VARIABLE}; set it to ${settings.sourceUrl} there, and restart the ${writer}`,
+        ];
+  });
+}
+
+/**
+ * Returns a problem for each env file and running process whose TIMESCALE_URL still points at the platform's database.
+ * The messages omit the URL, which contains a password.
+ */
+export async function findTargetDatabaseUsers({ world, settings }: StepContext, target: string): Promise<string[]> {
+  const [{ writers }, ...files] = await Promise.all([
+    world.host.inspect(),
+    ...settings.envFiles.map(async (path) => ({
+      path,
+      values: await world.host.envValues(path, [TIMESCALE_URL_VARIABLE]),
+    })),
+  ]);
+  return [
+    ...files.flatMap(({ path, values }) =>
+      values[TIMESCALE_URL_VARIABLE] === target
+        ? [
+            `${path} on the legacy host still has the platform's database in ${TIMESCALE_URL_VARIABLE}. Fix: set it to legacy's own`,
+          ]
+        : [],
+    ),
+    ...WRITER_PROCESSES.flatMap((writer) =>
+      writers[writer].running && writers[writer].variables[TIMESCALE_URL_VARIABLE] === target
+        ? [
+            `the legacy ${writer} (process ${writers[writer].running.pid}) still has the platform's database in ${TIMESCALE_URL_VARIABLE}. Fix: restart it with legacy's own`,
+          ]
+        : [],
+    ),
+  ];
+}
+
+/**
+ * Returns a problem if the evidence in Consul has changed since this move's preflight, as it does when another move has
+ * run.
+ */
+async function findEvidenceChanges({ world, fact }: StepContext): Promise<string[]> {
+  const before = fact("preflight").evidence;
+  const { verdict = null, record = null } = await world.keys.evidence();
+  return verdict === before.verdict && record === before.record
+    ? []
+    : [
+        `the evidence in Consul (gate data-move: ` +
+          `${verdict ?? "nothing"}) has changed since this move began (was: ${before.verdict ?? "nothing"}): ` +
+          `another move has run, or the evidence was edited`,
+      ];
+}
+
+/**
+ * Verifies that the preflight's findings still hold, because a resumed move may be hours old. Called before legacy is
+ * stopped, and before the platform's Convex is replaced.
+ * @throws UserError listing everything that has changed
+ */
+export async function requireUnchangedSincePreflight(context: StepContext): Promise<void> {
+  const { world, settings, fact, attempts } = context;
+  const [owners, evidence, files, writers] = await Promise.all([
+    world.keys.owners(),
+    findEvidenceChanges(context),
+    findMisdirectedEnvFiles(context),
+    findMisdirectedWriters(context),
+  ]);
+  const problems = [...ownerProblems(owners, settings), ...files, ...writers, ...evidence];
+  // Skip this comparison when the import is retried: the first attempt has changed the row counts itself.
+  if (attempts("import") <= 1) {
+    const { counts } = fact("keep-target");
+    const now = await world.target.counts();
+    const changed = [...new Set([...Object.keys(counts), ...now.keys()])]
+      .filter((table) => !table.startsWith("_") && (counts[table] ?? 0) !== (now.get(table) ?? 0))
+      .sort();
+    if (changed.length > 0)
+      problems.push(
+        `the platform's Convex has changed since its backup (${changed
+          .slice(0, 3)
+          .map((table) => `${table}: ${counts[table] ?? 0} -> ${now.get(table) ?? 0} rows`)
+          .join(
+            ", ",
+          )}${changed.length > 3 ? `, and ${changed.length - 3} more tables` : ""}): another client writes to it. ` +
+          `The import would replace its rows, and the backup does not have them`,
+      );
+  }
+  if (problems.length > 0)
+    throw refusalError(
+      problems,
+      `The state has changed since this move began, so it stopped without further changes. ` +
+        `Find out why, then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
+    );
+}

@@ -1,0 +1,38 @@
+/** Lists the data moves stored on this machine, and selects the latest. */
+import { join } from "node:path";
+import { JournalFile, listMoveIds, type Journal } from "./journal";
+import { hasOnlyRunPreflight, replayJournal } from "./state";
+import type { MoveConsulKeys } from "./world";
+
+export interface StoredMove {
+  readonly id: string;
+  readonly folder: string;
+  readonly journal: Journal;
+}
+
+/** Returns the moves stored in `folder`, newest first. */
+export function listStoredMoves(folder: string, now?: () => Date): StoredMove[] {
+  return listMoveIds(folder)
+    .reverse()
+    .map((id) => ({ id, folder: join(folder, id), journal: new JournalFile(join(folder, id), now) }));
+}
+
+/** Releases any claims still held by moves that have ended. */
+export async function releaseEndedMoveClaims(
+  storedMoves: readonly StoredMove[],
+  keys: Pick<MoveConsulKeys, "end">,
+): Promise<void> {
+  for (const { id, journal } of storedMoves) {
+    const journalState = replayJournal(journal.entries());
+    if (journalState.state === "finished" || journalState.state === "undone" || hasOnlyRunPreflight(journalState))
+      await keys.end(id);
+  }
+}
+
+/**
+ * Returns the newest move that got past its preflight. A move that was refused or killed in the preflight changed
+ * nothing, and is ignored.
+ */
+export function findLastMove(storedMoves: readonly StoredMove[]): StoredMove | undefined {
+  return storedMoves.find(({ journal }) => !hasOnlyRunPreflight(replayJournal(journal.entries())));
+}

@@ -1,0 +1,284 @@
+/**
+ * Hands the worker over between legacy and Nomad. The owner key is changed with check-and-set; the old side notices
+ * within a second and stops, and the new side acquires the lease. This code starts and stops nothing, and Consul holds
+ * all state, so a handover can be interrupted and repeated at any time.
+ */
+import { Duration } from "../../contracts/units";
+import { assessLease, parseSide, isHeldUnderCurrentOwner, type LeaseCommandHints, type LeaseStatus } from "./assess";
+import { isHeldByLegacy } from "./legacy-stop-guard";
+import { readLease, type LeaseObservation, type UnleasedWorkerLister } from "./read-lease";
+import type { LeaseKeys, LeaseSources, OwnerKey } from "./sources";
+import type { Side } from "../systems/sides";
+import { formatElapsed } from "../command/format";
+import type { HeldClaim } from "../procedure/claims";
+import { withLocks, type ActiveClaim } from "../procedure/lock-lifetime";
+
+/**
+ * Default handover timeout. It covers the old side's 20 s grace period, the 20 s expiry and 12 s lock-delay of an
+ * unrenewed session, and the new side's next poll.
+ */
+export const HANDOVER_TIMEOUT = Duration.seconds(60);
+/**
+ * Interval for polling the lease during a handover. Both sides poll every second, and each poll costs Consul's leader
+ * one read.
+ */
+export const LEASE_POLL_INTERVAL = Duration.ms(250);
+
+/**
+ * Notice for a handover to legacy. A handover to Nomad needs none, because Nomad's allocation is always in standby
+ * under the lease.
+ */
+const LEGACY_START_NOTICE =
+  "Nomad's worker stops and releases the lease. " +
+  "A legacy worker in standby under the lease then starts automatically. " +
+  "Otherwise start it manually, once the lease is released (docs/guides/legacy-lease.md)";
+
+export interface HandoverOptions {
+  readonly commands: LeaseCommandHints;
+  /**
+   * The caller's confirmation that no legacy worker runs without the lease. Required for a handover to Nomad unless
+   * legacy holds the lease; ignored otherwise.
+   */
+  readonly legacyWorkerStopped: boolean;
+  /**
+   * Acquires a claim that keeps other commands from moving the worker, or throws if one already does.
+   * @default none: the caller holds a claim
+   */
+  readonly claim?: () => Promise<HeldClaim | undefined>;
+  /**
+   * Checks for workers without the lease just before a handover to Nomad, because the caller's confirmation may be
+   * minutes old.
+   * @default no check
+   */
+  readonly seeUnleased?: UnleasedWorkerLister;
+  /** Time allowed from the owner change until the new side holds the lease. @default 60 s */
+  readonly timeout?: Duration;
+  /** Stops waiting for the new holder, without reverting the owner key. */
+  readonly signal?: AbortSignal;
+  /** Receives progress messages. */
+  readonly say?: (line: string) => void;
+  /** Returns a monotonic time in milliseconds. @default performance.now */
+  readonly now?: () => number;
+  /** Waits between polls. @default a timer that the signal ends early */
+  readonly wait?: (time: Duration, signal?: AbortSignal) => Promise<void>;
+}
+
+export type HandoverResult =
+  /** The new side holds the lease. `changed` is false if an earlier run had already set the owner. */
+  | {
+      readonly outcome: "given";
+      readonly changed: boolean;
+      readonly from: string;
+      readonly tookMs: number;
+      readonly releasedAfterMs: number | undefined;
+      readonly status: LeaseStatus;
+    }
+  /** The requested side already owned and ran the worker. */
+  | { readonly outcome: "already"; readonly status: LeaseStatus }
+  /** Nothing was changed: the key does not exist, or another client changed the owner at the same moment. */
+  | { readonly outcome: "refused"; readonly why: "no-key" | "changed-meanwhile"; readonly found: string | undefined }
+  /** Nothing was changed: legacy does not hold the lease, and nobody stated that its worker is stopped. */
+  | {
+      readonly outcome: "refused";
+      readonly why: "legacy-unproven";
+      readonly found: string;
+      readonly status: LeaseStatus;
+    }
+  /** Nothing was changed: a legacy worker runs without the lease, and would keep running. */
+  | {
+      readonly outcome: "refused";
+      readonly why: "legacy-runs";
+      readonly found: string;
+      readonly workers: readonly string[];
+    }
+  /** The owner key names the new side, but that side did not acquire the lease in time. */
+  | {
+      readonly outcome: "not-taken";
+      readonly changed: boolean;
+      readonly from: string;
+      readonly waitedMs: number;
+      readonly releasedAfterMs: number | undefined;
+      readonly status: LeaseStatus | undefined;
+      readonly lastError: Error | undefined;
+    }
+  /** During the wait, another client changed the owner. */
+  | { readonly outcome: "taken-back"; readonly from: string; readonly found: string | undefined }
+  | { readonly outcome: "interrupted"; readonly changed: boolean; readonly from: string };
+
+/**
+ * Makes `to` the worker's owner, and waits until that side holds the lease.
+ * @throws UserError while another command is moving the worker
+ * @throws Error if Consul cannot be queried; the owner key then shows whether it was changed
+ */
+export async function handOverWorker(
+  sources: LeaseSources,
+  to: Side,
+  options: HandoverOptions,
+): Promise<HandoverResult> {
+  const { commands, say = () => undefined } = options;
+  const before = await readLease(sources);
+  const { owner } = before;
+  if (!owner) return { outcome: "refused", why: "no-key", found: undefined };
+  const found = assessLease(before, commands);
+  const side = parseSide(owner.value);
+  say(`found: may run: ${found.mayRun}; runs: ${found.runs}`);
+  if (side === to && found.well) return { outcome: "already", status: found };
+  if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
+  // If Nomad is already the owner, the earlier run that set it has passed this check.
+  if (to === "nomad" && side !== to && !options.legacyWorkerStopped && !isHeldByLegacy(found))
+    return { outcome: "refused", why: "legacy-unproven", found: owner.value, status: found };
+  const locks = { claim: side === to ? undefined : options.claim };
+  return withLocks(locks, ({ claim }) => performHandover(sources, to, options, before, owner, claim));
+}
+
+async function performHandover(
+  sources: LeaseSources,
+  to: Side,
+  options: HandoverOptions,
+  before: LeaseObservation,
+  owner: OwnerKey,
+  claim: ActiveClaim | undefined,
+): Promise<HandoverResult> {
+  const { say = () => undefined, now = () => performance.now() } = options;
+  let began = now();
+  const isSet = owner.value === to;
+  if (isSet) say(`the owner is already ${to}; waiting until it holds the lease`);
+  else {
+    const workers = to === "nomad" ? await checkUnleasedWorkers(options) : [];
+    if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
+    // Use the default timeout, not `options.timeout`, so that a longer wait does not delay the guardian's page.
+    await claim?.beginDowntime(`hand the worker over to ${to}`, HANDOVER_TIMEOUT);
+    const changed = await changeOwner(sources, to, owner);
+    if (changed !== true) return changed;
+    began = now();
+    say(`${sources.keys.owner}: ${owner.value} -> ${to}`);
+    if (to === "legacy") say(LEGACY_START_NOTICE);
+  }
+  return waitForHolder(sources, to, {
+    ...options,
+    began,
+    changed: !isSet,
+    from: owner.value,
+    held: before.lease.session,
+  });
+}
+
+async function checkUnleasedWorkers({
+  seeUnleased,
+  say = () => undefined,
+}: HandoverOptions): Promise<readonly string[]> {
+  try {
+    return (await seeUnleased?.()) ?? [];
+  } catch (error) {
+    say(
+      `the legacy host could not be checked (${(error as Error).message}); assuming that no worker runs there without the lease`,
+    );
+    return [];
+  }
+}
+
+async function changeOwner(sources: LeaseSources, to: Side, owner: OwnerKey): Promise<true | HandoverResult> {
+  let failure: unknown;
+  try {
+    if (await sources.setOwner(to, owner.index)) return true;
+  } catch (error) {
+    // The write may have succeeded despite the error. Reading the key below settles it.
+    failure = error;
+  }
+  const { owner: found } = await sources.readKeys();
+  // The check-and-set can report failure although it succeeded: one server applied it, and a retry on another was
+  // rejected.
+  if (found?.value === to) return true;
+  if (failure !== undefined) throw failure;
+  return { outcome: "refused", why: "changed-meanwhile", found: found?.value };
+}
+
+interface HolderWaitOptions extends HandoverOptions {
+  readonly began: number;
+  readonly changed: boolean;
+  readonly from: string;
+  /** Session that held the lease before the handover. */
+  readonly held: string | undefined;
+}
+
+async function waitForHolder(
+  sources: LeaseSources,
+  to: Side,
+  {
+    commands,
+    timeout = HANDOVER_TIMEOUT,
+    signal,
+    say = () => undefined,
+    now = () => performance.now(),
+    wait = sleepUnlessAborted,
+    began,
+    changed,
+    from,
+    held,
+  }: HolderWaitOptions,
+): Promise<HandoverResult> {
+  let releasedAfterMs: number | undefined;
+  let heldAfterMs: number | undefined;
+  let status: LeaseStatus | undefined;
+  let lastError: Error | undefined;
+  const onKeys = ({ lease }: LeaseKeys): void => {
+    if (held !== undefined && releasedAfterMs === undefined && lease.session !== held) {
+      releasedAfterMs = now() - began;
+      say(`the lease was released after ${formatElapsed(releasedAfterMs)}`);
+    }
+  };
+  while (!signal?.aborted) {
+    try {
+      const keys = await sources.readKeys();
+      if (keys.owner?.value !== to) return { outcome: "taken-back", from, found: keys.owner?.value };
+      onKeys(keys);
+      if (isHeldUnderCurrentOwner(keys)) heldAfterMs ??= now() - began;
+      // Assess any holder, not only a new one: a holder that never observed the previous owner has kept its lease.
+      if (keys.lease.session !== undefined) {
+        status = assessLease(await readLease(sources), commands);
+        if (status.well)
+          return { outcome: "given", changed, from, tookMs: heldAfterMs ?? now() - began, releasedAfterMs, status };
+      }
+      lastError = undefined;
+    } catch (error) {
+      // Keep polling: the error may be caused by a Consul leader election.
+      lastError = error as Error;
+    }
+    if (now() - began >= timeout.milliseconds)
+      return {
+        outcome: "not-taken",
+        changed,
+        from,
+        waitedMs: now() - began,
+        releasedAfterMs,
+        status: await readFinalStatus(sources, commands, status),
+        lastError,
+      };
+    await wait(LEASE_POLL_INTERVAL, signal);
+  }
+  return { outcome: "interrupted", changed, from };
+}
+
+async function readFinalStatus(
+  sources: LeaseSources,
+  commands: LeaseCommandHints,
+  before: LeaseStatus | undefined,
+): Promise<LeaseStatus | undefined> {
+  return readLease(sources).then(
+    (seen) => assessLease(seen, commands),
+    () => before,
+  );
+}
+
+/** Waits for `time`, or resolves early when the signal is aborted. */
+export function sleepUnlessAborted(time: Duration, signal?: AbortSignal): Promise<void> {
+  return new Promise((done) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      done();
+    };
+    const timer = setTimeout(end, time.milliseconds);
+    signal?.addEventListener("abort", end, { once: true });
+  });
+}
