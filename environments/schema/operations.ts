@@ -19,7 +19,7 @@ export const backendSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     /** Where Terraform state is stored: local files or HCP Terraform. */
     kind: z.literal("local"),
-    /** Directory of the state files, which contain secrets (docs/guides/state.md). */
+    /** Directory of the state files, which contain secrets (docs/guides/terraform-state.md). */
     folder: nonEmpty(".gvfx/state"),
   }),
   z.strictObject({

@@ -35,7 +35,7 @@ test("every required runbook exists, and describes the normal state, what to che
       "node-loss",
       "quorum-loss",
       "vault-sealed",
-      "upgrade",
+      "upgrade-nomad-consul",
       "laptop-lost",
       "secret-store-lost",
       "app-nodes-lost",

@@ -8,7 +8,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
   const data = env.nodes.find(({ name }) => name === env.dataPlane.node)!;
   const order = [env.witness, ...env.nodes.filter(({ name }) => name !== data.name), data].map(({ name }) => name);
   return {
-    name: "upgrade",
+    name: "upgrade-nomad-consul",
     title: "Upgrade Nomad or Consul",
     symptom: [
       `You need a newer version than the environment file pins (here Nomad ${nomad.version} and Consul ${consul.version}).`,
