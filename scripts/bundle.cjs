@@ -45,7 +45,7 @@ function sourceFiles(entry) {
     )) {
       const child = `${path}/${item.name}`;
       if (item.isDirectory()) walk(child);
-      else if (/\.(ts|mjs|cjs|json|sh|css|html)$/.test(item.name)) files.push(child);
+      else if (/\.(ts|mjs|cjs|json|sh|awk|css|html)$/.test(item.name)) files.push(child);
     }
   };
   for (const source of [...SOURCES, ...(entry === "main.ts" ? SYNTH_SCRIPTS : ["scripts"])]) {

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { loadShellScript } from "../../constructs/shell-script";
@@ -31,4 +31,15 @@ test("accepts a BOM and CRLF", () => {
 test("refuses a missing and an unused value", () => {
   expect(() => load("@@A@@\n")).toThrow("no value was given for @@A@@");
   expect(() => load("# @@A@@\n", { A: 1 })).toThrow("has no placeholder for A");
+});
+
+test("the script files are exactly those that a module loads", () => {
+  const files = ["constructs", "scripts"].flatMap((folder) =>
+    readdirSync(join(SOURCE_ROOT, folder), { recursive: true, encoding: "utf8" }).map((file) => `${folder}/${file}`),
+  );
+  const loaded = files
+    .filter((file) => file.endsWith(".ts"))
+    .flatMap((file) => [...readFileSync(join(SOURCE_ROOT, file), "utf8").matchAll(/loadShellScript\(\s*"(.+?)"/g)])
+    .map(([, path]) => path);
+  expect(new Set(loaded)).toEqual(new Set(files.filter((file) => /\.(sh|awk)$/.test(file))));
 });

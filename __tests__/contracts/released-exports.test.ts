@@ -1,4 +1,4 @@
-/** Tests that the functions, classes and constants exported by releases 10bdb83 and 6530c7e still exist. */
+/** Tests that the functions, classes and constants exported by releases 10bdb83, 6530c7e and 4f862bd still exist. */
 import { createRequire } from "node:module";
 import released from "./released-exports.json";
 

@@ -25,6 +25,8 @@ import { prometheusConfig } from "./prometheus";
 import { ruleFile } from "./rules";
 import { screen } from "./screen";
 
+export { screenSources } from "./dashboard-files";
+
 const PROMETHEUS_PORT = port(9090);
 const EXPORTER_PORT = port(9187);
 const DISK_SIZE = Size.gibibytes(3);

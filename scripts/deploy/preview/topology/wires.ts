@@ -33,13 +33,11 @@ export function routeWires(
       .sort((a, b) => pull(a) - pull(b));
     meeting.forEach((lane, index) => {
       const called = lane.called.includes(id);
-      ends
-        .get(lane)!
-        .push({
-          x: called ? x - ARROWHEAD_LENGTH : x,
-          y: top + ((index + 1) / (meeting.length + 1)) * (bottom - top),
-          called,
-        });
+      ends.get(lane)!.push({
+        x: called ? x - ARROWHEAD_LENGTH : x,
+        y: top + ((index + 1) / (meeting.length + 1)) * (bottom - top),
+        called,
+      });
     });
   }
   // Assign colors from the outermost lane inward, so that neighboring lanes differ.
