@@ -6,7 +6,7 @@ on:
   workflow_dispatch:
     inputs:
       stack:
-        description: Stack to deploy; cutover is deployed only so
+        description: Stack to deploy; cutover is deployed only on request
         type: choice
         options: [foundation, data-plane, app, cutover]
 permissions: {}

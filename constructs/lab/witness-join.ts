@@ -77,5 +77,5 @@ const WAIT_FOR_JOIN_SCRIPT = `for try in $(seq 300); do
   ! grep -qwF "$address" /proc/net/fib_trie || exit 0
   sleep 0.2
 done
-echo "The witness has not joined the lab's tailnet within a minute. Its own words: npm run gvfx -- lab logs witness"
+echo "The witness has not joined the lab's tailnet within a minute. See its log: npm run gvfx -- lab logs witness"
 exit 1`;

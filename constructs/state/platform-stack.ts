@@ -69,7 +69,7 @@ export function danglingReferences(stacks: readonly (readonly [id: string, text:
             .map(
               (address) =>
                 `[cross-stack] ${id}: refers to ${address} of ${other}: ` +
-                `what crosses is looked for in providers and in FromOtherStack, so this would point nowhere; ` +
+                `cross-stack references are detected only in providers and FromOtherStack, so this one would not resolve; ` +
                 `pass it through one of them (constructs/state/platform-stack.ts)`,
             ),
     );

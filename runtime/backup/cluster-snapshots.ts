@@ -136,7 +136,7 @@ function requestSnapshot(source: SnapshotSource, redirects = MAX_REDIRECTS): Pro
         }
         reject(
           new Error(
-            `it answered ${response.statusCode}${response.statusCode === 403 ? ': its token may not take one; see docs/guides/backup.md, "Snapshots of the clusters"' : ""}`,
+            `it answered ${response.statusCode}${response.statusCode === 403 ? ': its token lacks the permission; see docs/guides/backup.md, "Snapshots of the clusters"' : ""}`,
           ),
         );
       },

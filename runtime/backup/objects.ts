@@ -78,7 +78,7 @@ export function selectVersionToBackUp(
 export function unsafeKeyReason(key: string): string | undefined {
   if (key.length === 0 || key.includes("\0")) return "it is empty or holds a zero byte";
   const parts = key.split("/");
-  if (parts.some((part) => part === "" || part === "." || part === "..")) return "a part of it is empty or dots alone";
+  if (parts.some((part) => part === "" || part === "." || part === "..")) return "a path segment is empty, . or ..";
   if (parts.some((part) => Buffer.byteLength(part) > 255)) return "a part of it is longer than a file's name may be";
   return undefined;
 }

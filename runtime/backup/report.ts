@@ -182,7 +182,7 @@ export async function runReportStep(
     );
   if (failure === undefined && after.items.recoveryPoint !== before.recoveryPoint)
     await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) =>
-      runtime.log(`the dead man's signal cannot be sent: ${describeError(error)}`),
+      runtime.log(`the dead man's heartbeat cannot be sent: ${describeError(error)}`),
     );
   runtime.log(
     failure === undefined

@@ -59,7 +59,7 @@ export class AutoRollback {
   ): Promise<SwitchValues | undefined> {
     const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
     if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) return (this.withheldReason = undefined);
-    const because = reasons.join("; ") || "a roll-back that began is finished";
+    const because = reasons.join("; ") || "completing an interrupted rollback";
     const { switches } = this.observer;
     try {
       const obstacle = await this.findObstacle();

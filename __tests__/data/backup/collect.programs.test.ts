@@ -209,7 +209,7 @@ describe("cluster snapshots", () => {
     [
       "one that is refused",
       () => (services.snapshot.status = 403),
-      /Consul gave no snapshot: it answered 403: its token may not take one; see docs\/guides\/backup\.md/,
+      /Consul gave no snapshot: it answered 403: its token lacks the permission; see docs\/guides\/backup\.md/,
     ],
     [
       "planted: one that is cut off",

@@ -48,7 +48,7 @@ try {
     ["synth of all four stacks, what cdktf.json runs", `${ours.toFixed(2)} s`, ours <= 0.5],
     ["that is", `${(ours / start).toFixed(1)} times the start of Node itself`, true],
     ["its peak memory", `${memory.toFixed(0)} MB`, memory < 150],
-    ["the template's way, cdktf synth with tsx, takes", `${(template / ours).toFixed(1)} times as long`, true],
+    ["cdktf synth with tsx, as in cdktf's template, takes", `${(template / ours).toFixed(1)} times as long`, true],
     ["tsx main.ts alone takes", `${(tsx / ours).toFixed(1)} times as long`, true],
     [
       `10 times the services (${growth.jobs * 10} jobs) take`,

@@ -23,7 +23,7 @@ trap 'exit 143' TERM
 
 # $gvfx_owner is the lock folder. A takeover renames this run's file in it.
 [ -z "${gvfx_owner:-}" ] || [ -e "$gvfx_owner/$gvfx_run" ] ||
-  fail "another restore took over from this one (run $gvfx_run), which does nothing more on this node; see what that one does before you start anything: data restore --plan"
+  fail "another restore took over from this one (run $gvfx_run), which does nothing more on this node; check that restore before you start anything: data restore --plan"
 @@CREATE_SECRETS_FOLDER@@
 @@WRITE_SECRETS@@
 

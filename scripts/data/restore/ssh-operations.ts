@@ -309,7 +309,7 @@ function requireSources(sources: RestoreSources | undefined): RestoreSources {
 }
 
 function requireJobs(jobs: DataJobControl | undefined): DataJobControl {
-  if (!jobs) throw new Error("Nomad was not asked, so no job can be stopped or started; use a restore in place");
+  if (!jobs) throw new Error("Nomad was not queried, so no job can be stopped or started; use a restore in place");
   return jobs;
 }
 

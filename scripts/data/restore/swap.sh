@@ -19,7 +19,7 @@ for volume in @@VOLUMES@@; do
   if [ ! -d "$new" ]; then
     # An interrupted run has already swapped this volume.
     [ -d "$root/$volume" ] ||
-      fail "neither $new nor $root/$volume is there: somebody moved them; what was there before is $root/$volume@@BEFORE_RESTORE@@$stamp"
+      fail "neither $new nor $root/$volume exists: they were moved; the previous data is in $root/$volume@@BEFORE_RESTORE@@$stamp"
     echo "already $volume"
     continue
   fi

@@ -132,7 +132,7 @@ class HandleReader extends yauzl.RandomAccessReader {
   ): void {
     // A damaged directory can contain any offset.
     if (!Number.isSafeInteger(position) || position < 0)
-      return callback(new Error(`it points to byte ${position} of the file, which cannot be`));
+      return callback(new Error(`it points to byte ${position} of the file, which is out of range`));
     this.handle.read(buffer, offset, length, position).then(
       ({ bytesRead }) =>
         callback(bytesRead < length ? new Error(`the file ends before byte ${position + length}`) : null, bytesRead),

@@ -6,7 +6,7 @@ import type { TableDiff } from "./types";
 export function formatSnapshotDiff(diffs: readonly TableDiff[], first: string, second: string): string {
   const different = diffs.filter(({ added, removed, changed }) => added + removed + changed > 0);
   if (different.length === 0)
-    return `${first} and ${second} have the same: ${formatCount(diffs.length)} tables, every document and file byte for byte.`;
+    return `${first} and ${second} are identical: ${formatCount(diffs.length)} tables, every document and file byte for byte.`;
   const rows = [
     ["table", "added", "removed", "changed"],
     ...different.map(({ table, added, removed, changed }) => [

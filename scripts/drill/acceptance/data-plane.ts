@@ -122,6 +122,6 @@ export async function runDataPlaneDrill(
   return {
     checks,
     figures: [writes, ...outageFigures(watched)],
-    lanes: [{ label: "done on purpose", stretches: faults }, ...watched.map(probeLane)],
+    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(probeLane)],
   };
 }

@@ -135,7 +135,7 @@ export async function runFailoverDrill(
   return {
     checks,
     figures: [...gaps, ...outageFigures(watched)],
-    lanes: [{ label: "done on purpose", stretches: faults }, ...watched.map(probeLane)],
+    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(probeLane)],
   };
 }
 

@@ -132,6 +132,6 @@ export async function runInferenceDrill(
   return {
     checks,
     figures: outageFigures([watched], MAX_OUTAGE_MS),
-    lanes: [{ label: "done on purpose", stretches: faults }, probeLane(watched)],
+    lanes: [{ label: "injected fault", stretches: faults }, probeLane(watched)],
   };
 }

@@ -14,10 +14,10 @@ import { formatUtcTime, shortCommit } from "./format";
 export function drillPage(report: DrillReport): string {
   const sections: readonly Section[] = [
     { id: "glance", title: "At a glance", body: caseTable(summarizeCases(report)) },
-    { id: "cases", title: "Who ran when", body: html`${legendHtml()}${caseSections(report.runs)}` },
+    { id: "cases", title: "Worker timelines", body: html`${legendHtml()}${caseSections(report.runs)}` },
     { id: "not-run", title: "Not run", body: notRunHtml(report) },
     { id: "method", title: "How it is measured", body: methodHtml() },
-    { id: "doubles", title: "What is a double", body: testDoublesHtml() },
+    { id: "doubles", title: "Test doubles", body: testDoublesHtml() },
     { id: "settings", title: "Settings", body: settingsHtml(report) },
   ];
   return renderHtmlDocument({

@@ -162,7 +162,7 @@ function memoizeSuccess<T>(load: () => Promise<T>): () => Promise<T> {
 function reachableAlertUrl({ urls }: Connection, destination: string): string {
   const { origin, hostname: address, port } = new URL(destination);
   try {
-    const [reached] = urls("what receives alerts", [{ name: "exchange", address, port: Number(port), url: origin }]);
+    const [reached] = urls("the alert receiver", [{ name: "exchange", address, port: Number(port), url: origin }]);
     return destination.replace(origin, reached);
   } catch {
     return destination;

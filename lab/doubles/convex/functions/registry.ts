@@ -20,7 +20,7 @@ export function findPublicFunction(path: string, kind?: PublicFunction["kind"]):
   const found = Object.hasOwn(FUNCTIONS, name) ? FUNCTIONS[name] : undefined;
   if (!found)
     throw new Error(
-      `Could not find public function for '${name}'. The Convex double runs no code of its own accord: it has those of lab/doubles/convex/functions/ only.`,
+      `Could not find public function for '${name}'. The Convex double runs only the functions in lab/doubles/convex/functions/.`,
     );
   if (kind && found.kind !== kind)
     throw new Error(

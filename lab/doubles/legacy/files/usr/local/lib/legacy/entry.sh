@@ -18,7 +18,7 @@ running() { local p; NOW=; for p in $PROCESSES; do if pid_of "$p"; then NOW+="$p
 
 # Uploaded files belong to root and may be readable by all, which sshd refuses.
 if [ ! -e /etc/ssh/ssh_host_ecdsa_key ]; then
-  say "no host key was placed at /etc/ssh/ssh_host_ecdsa_key: making one that nobody knows"
+  say "no host key was placed at /etc/ssh/ssh_host_ecdsa_key: generating a random one"
   ssh-keygen -q -t ecdsa -N '' -f /etc/ssh/ssh_host_ecdsa_key
 fi
 chmod 600 /etc/ssh/ssh_host_ecdsa_key
