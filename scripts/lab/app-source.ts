@@ -104,8 +104,8 @@ export async function buildAppImages(
 }
 
 /**
- * Installs the app's real start script on the lab's legacy host. Overwrites only the test double, so later edits by the
- * operator are kept.
+ * Installs the app's real start script on the lab's legacy host. Overwrites the file only while it is still the test
+ * double's script, so later edits by the operator are kept.
  */
 export async function installStartScript({ legacy }: Environment, { checkout }: AppSource): Promise<void> {
   const script = "scripts/daemonize-backend.sh";

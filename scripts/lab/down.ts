@@ -18,8 +18,8 @@ import { Terraform } from "../systems/terraform/terraform";
 
 export interface DownOptions {
   /**
-   * Whether to destroy the four stacks in reverse order first, as on real machines.
-   * @default false: removing the containers removes everything
+   * Whether to first destroy the four platform stacks in reverse order, as on real machines.
+   * @default false, because removing the lab's containers also removes everything deployed in them
    */
   readonly stacks?: boolean;
   readonly terminal: boolean;

@@ -13,9 +13,15 @@ import { selectTask, resolveJobName, runningTasks } from "../health/inside/tasks
 import { declareExitCodes } from "../command/exit-codes";
 
 export interface ExecOptions {
-  /** Node to use when the job runs on several. @default the first */
+  /**
+   * Node on which to run the command, if the job runs on several.
+   * @default the first
+   */
   readonly node?: string;
-  /** Task to use when the job has several. @default the first */
+  /**
+   * Task in which to run the command, if the job has several.
+   * @default the first
+   */
   readonly task?: string;
   /** Whether to allocate a TTY. */
   readonly terminal: boolean;

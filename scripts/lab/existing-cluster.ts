@@ -16,7 +16,8 @@ export const EXISTING_JOB_HOST_PATH = "/srv/reports";
 const CLUSTER_READY_TIMEOUT = Duration.minutes(3);
 
 /**
- * Starts the non-platform jobs and writes the Consul key. Runs only once: after adoption, Nomad requires TLS.
+ * Starts the Nomad jobs and writes the Consul key that must survive adoption of the cluster. Runs only once, before
+ * adoption, because Nomad requires TLS afterwards.
  * @param image any image with a shell that the nodes can pull
  */
 export async function seedExistingCluster(env: Environment, consulToken: string, image: string): Promise<string> {

@@ -111,7 +111,7 @@ export async function buildImage(name, report, { tag = "lab", buildArgs = {} } =
 }
 
 if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
-  // --tag and --build-arg KEY=VALUE make a variant, for example a version that fails on purpose.
+  // --tag and --build-arg KEY=VALUE build a variant of an image, for example a deliberately faulty version.
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: { tag: { type: "string", default: "lab" }, "build-arg": { type: "string", multiple: true, default: [] } },

@@ -23,7 +23,10 @@ import { hasManifest, isRegistryUp } from "../systems/registry";
  * still being created, which takes over a minute on a slow host.
  */
 const MAX_READINESS_POLLS = 480;
-/** Use a short timeout: a connection opened while the tailnet is assigning addresses hangs forever. */
+/**
+ * HTTP options for registry requests. The timeout is short, because a connection opened while the tailnet is assigning
+ * addresses hangs forever.
+ */
 const TRANSPORT = { responseTimeout: Duration.seconds(2) };
 const READINESS_POLL_INTERVAL_MS = 500;
 
@@ -35,7 +38,10 @@ const STORAGE_IMAGES: readonly ImageRole[] = ["postgres", "minio", "minioClient"
  */
 const DATA_PLANE_IMAGES: readonly ImageRole[] = [...STORAGE_IMAGES, "convex", "backend", "restic"];
 
-/** Rewrites a repository to the registry's loopback port, which every Docker daemon accepts without TLS. */
+/**
+ * Rewrites an image repository name to use the lab registry's loopback port, which every Docker daemon accepts without
+ * TLS.
+ */
 export function loopbackRepository(repository: string, { host }: Environment["images"]["registry"], lab: Lab): string {
   const published = lab.published.find((port) => port.machine === "registry");
   if (!published)
@@ -171,10 +177,11 @@ export class LabRegistry {
     onLine(`pushes ${role}`);
     const tag = `${repository}:${name ?? id.slice("sha256:".length, "sha256:".length + 12)}`;
     await this.engine.text(["tag", source, tag]);
-    // An upgrade of the lab replaces the registry and its forwarder while the first images are pushed.
+    // Wait for the registry before retrying a push, because an upgrade of the lab replaces the registry and its port
+    // forwarder while the first images are pushed.
     const wait = (ms: number): Promise<void> => sleep(ms).then(() => this.waitForRegistry());
     const digest = await pushWithRetries(tag, { engine: this.engine, say: onLine, wait });
-    // Only the push needed this tag; the image keeps its own name.
+    // Remove the temporary tag, which only the push needed. The image keeps its original tag.
     await this.engine.call(["image", "rm", "--no-prune", tag]);
     return { digest, source: named };
   }
@@ -200,7 +207,7 @@ export class LabRegistry {
   }
 }
 
-/** The Docker daemon inside a lab node. */
+/** Pulls images with the Docker daemon inside a lab node. */
 class NodeImagePuller {
   private present: ReadonlySet<string> = new Set();
 

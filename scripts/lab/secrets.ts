@@ -54,8 +54,8 @@ export class LabSecrets {
   private readonly store: SecretStore;
 
   /**
-   * @param consul endpoint whose token may create tokens. Consul snapshots need a token with ACL write access, and no
-   * job gets the lab's own token
+   * @param consul Consul endpoint whose token may create ACL tokens. It is used to create a separate token for Consul
+   * snapshots, which need ACL write access, so that no job gets the lab's own token
    */
   constructor(
     private readonly env: Environment,

@@ -41,7 +41,10 @@ import { openClaims } from "../procedure/open-claims";
 export interface UpOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
   readonly appSource?: AppSource;
-  /** Side that should run the worker. @default nomad in a new lab, otherwise the current owner */
+  /**
+   * Where the worker should run: on Nomad or on the legacy host.
+   * @default nomad in a new lab, otherwise unchanged
+   */
   readonly owner?: Side;
   readonly terminal: boolean;
   readonly write: (line: string) => void;
@@ -138,7 +141,8 @@ export async function labUp(
     // healthy deadline.
     ...(appSource ? [allImages, ...dataPlane] : [{ parallel: [dataPlane, [allImages]] }]),
     synth,
-    // Until the worker has an owner, these two stacks do not need each other.
+    // Deploy the app and cutover stacks in parallel: they do not depend on each other until the next step assigns the
+    // worker's owner.
     {
       parallel: [
         [deploy("app", "api, frontend, rl-service, worker, gateway")],

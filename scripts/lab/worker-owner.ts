@@ -22,8 +22,8 @@ export interface OwnerStepOptions extends Pick<HandoverOptions, "now" | "wait" |
    */
   readonly choice: Side | undefined;
   /**
-   * Stops a legacy worker that runs without the lease, and would therefore run alongside Nomad's. A new legacy host
-   * also starts such a worker.
+   * Stops a legacy worker that runs without the worker lease, and would therefore keep running alongside Nomad's
+   * worker. A newly created legacy host starts such a worker.
    */
   readonly stopLegacy: () => Promise<void>;
   /** How long to wait for the worker to run. @default the handover's default timeout */

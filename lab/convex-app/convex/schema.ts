@@ -1,4 +1,4 @@
-/** Minimal schema for the data move to deploy. Rows may have any shape. */
+/** Minimal Convex schema, which the data move deploys in the lab. Rows may have any shape. */
 import * as server from "convex/server";
 import { v } from "convex/values";
 

@@ -1,4 +1,4 @@
-/** Summarizes unresolved gap events for GET /ops/gaps/health, as the app does. */
+/** Summarizes unresolved market data gaps for GET /ops/gaps/health, as the app does. */
 import type { Row } from "./store";
 
 interface GapSummary {
@@ -27,7 +27,9 @@ function addEventToSummary(summary: GapSummary, event: Row): void {
   summary.oldest_open_at = earlierTime(summary.oldest_open_at, detected);
 }
 
-/** Returns the body of GET /ops/gaps/health. Without events, it equals the app's response to a store failure. */
+/**
+ * Returns the body of GET /ops/gaps/health. With no gap events, the body equals the app's response to a store failure.
+ */
 export function summarizeGapHealth(events: readonly Row[], nowMs: number): object {
   const totals = emptySummary();
   const grouped = (field: "pair" | "source_type"): object[] => {

@@ -5,10 +5,14 @@ import { fetchCandleRows, intervalToMs, FEED_FETCHERS, writeRows } from "./feeds
 import { recordLastSeen } from "./source-status";
 import { updateRows, equalsFilter, type Row, type Store } from "./store";
 
-/** Feed name of the run that the app uses as a database lock, so that one such ingestion runs at a time. */
+/**
+ * Pseudo feed name whose ingestion run the app uses as a database lock, so that only one backfill or refresh runs at a
+ * time.
+ */
 const LOCK_FEED = "__bingx_cycle_lock__";
 /**
- * `source_id` of the API's runs. It differs from the worker double's, which is never idle and would block them forever.
+ * `source_id` of the ingestion runs that the API starts. The worker double always has a run open, so sharing its id
+ * would block the API's runs forever.
  */
 export const MANUAL_SOURCE_ID = "manual";
 /** Caps a backfill at 25,000 candles per pair and interval, which is more than a lab needs. */
@@ -59,7 +63,7 @@ export async function ingest(
   const totals = new Map<string, number>();
   const finish = async (status: "succeeded" | "failed", error_summary: string | null): Promise<void> => {
     const errors = status === "failed" ? 1 : 0;
-    // As in the app, the run that serves as the lock reports the total of all feeds.
+    // As in the app, the ingestion run that serves as the lock records the total row count of all feeds.
     const all = [...totals.values()].reduce((sum, count) => sum + count, 0);
     for (const { feed, id } of runs)
       await store.mutation("ingestion_runs:complete", {

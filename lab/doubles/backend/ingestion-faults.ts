@@ -12,17 +12,19 @@ export interface IngestionRun {
   readonly source_type: string;
   readonly source_id?: string | null;
   readonly feed?: string | null;
-  /** Absent for runs that cover all pairs, which is what the app and the double write. */
+  /** The ingested trading pair. Absent if the run covers all pairs, as the runs of the app and the worker double do. */
   readonly pair?: string | null;
   readonly status?: string;
   readonly started_at: string;
   readonly finished_at?: string | null;
   readonly instance?: string;
-  /** Time of the last recorded progress. */
+  /** Time at which the worker last recorded progress in this ingestion run. */
   readonly last_tick_at?: string | null;
   /** Longest time without progress during the run, in milliseconds. */
   readonly max_pause_ms?: number;
-  /** Another worker that was running, and ingesting the stream, while this run held the lock. */
+  /**
+   * A second worker that waited for the ingestion lock held by this run, while already ingesting the WebSocket stream.
+   */
   readonly waiting?: { readonly instance: string; readonly from: string; readonly to: string };
 }
 
@@ -49,7 +51,10 @@ export interface Gap {
   readonly to: string;
   /** Duration without ingestion, in milliseconds. */
   readonly ms: number;
-  /** `between` two runs: `from` and `to` are the gap's exact bounds. `inside` a run: they are the run's bounds. */
+  /**
+   * Position of the gap. If `between` two ingestion runs, `from` and `to` are the gap's exact bounds. If `inside` a
+   * run, they are that run's bounds.
+   */
   readonly where: "between" | "inside";
 }
 
@@ -67,14 +72,20 @@ function runEndMs({ status, started_at, finished_at, last_tick_at }: IngestionRu
   return Number.isFinite(finished) ? finished : Date.parse(started_at);
 }
 
-/** Returns the run, plus a synthetic run for the period in which another worker waited for its lock. */
+/**
+ * Returns the ingestion run, plus a synthetic run for any period in which a second worker waited for the ingestion
+ * lock.
+ */
 function withWaitingWorker(run: IngestionRun): IngestionRun[] {
   if (!run.waiting) return [run];
   const { instance, from, to } = run.waiting;
   return [run, { ...run, instance, started_at: from, finished_at: to, last_tick_at: to, max_pause_ms: 0 }];
 }
 
-/** Groups the runs' periods by series, sorted by start time. Skips runs with an invalid start time. */
+/**
+ * Groups the periods of ingestion runs by series (source, feed and pair), sorted by start time. Skips runs with an
+ * invalid start time.
+ */
 function groupPeriodsBySeries(runs: readonly IngestionRun[]): Map<string, IngestionPeriod[]> {
   const bySeries = new Map<string, IngestionPeriod[]>();
   for (const run of runs.flatMap(withWaitingWorker)) {
@@ -88,7 +99,7 @@ function groupPeriodsBySeries(runs: readonly IngestionRun[]): Map<string, Ingest
   return bySeries;
 }
 
-/** Returns the periods in which two instances ingested the same series. Adjacent periods are merged. */
+/** Returns the periods in which two workers ingested the same source, feed and pair. Adjacent periods are merged. */
 export function findOverlaps(runs: readonly IngestionRun[]): Overlap[] {
   const found = new Map<string, { series: string; instances: readonly [string, string]; from: number; to: number }[]>();
   for (const list of groupPeriodsBySeries(runs).values()) {
@@ -115,7 +126,10 @@ export function findOverlaps(runs: readonly IngestionRun[]): Overlap[] {
     .map(({ from, to, ...rest }) => ({ ...rest, from: toIsoTime(from), to: toIsoTime(to), ms: to - from }));
 }
 
-/** Returns the runs, of any instance, that started during an earlier run of their series or at the same instant. */
+/**
+ * Returns the ingestion runs that started during, or at the same instant as, another run of the same source, feed and
+ * pair, whichever worker ran them.
+ */
 export function findDuplicateRuns(runs: readonly IngestionRun[]): IngestionRun[] {
   return [...groupPeriodsBySeries(runs).values()].flatMap((list) => {
     let busyUntil = -Infinity;
@@ -130,8 +144,8 @@ export function findDuplicateRuns(runs: readonly IngestionRun[]): IngestionRun[]
 }
 
 /**
- * Returns the periods longer than `longerThanMs` in which no instance ingested a series, between its first and last
- * run.
+ * Returns the periods longer than `longerThanMs` in which no worker ingested a series (source, feed and pair), between
+ * the first and last ingestion run of that series.
  */
 export function findGaps(runs: readonly IngestionRun[], longerThanMs: number): Gap[] {
   return [...groupPeriodsBySeries(runs).values()].flatMap((list) => {

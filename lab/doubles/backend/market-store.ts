@@ -1,6 +1,6 @@
 /**
- * Stores market data in the app's Postgres tables at TIMESCALE_URL, as TIMESCALE_MARKET_DATA_ENABLED does. Other calls
- * go to Convex.
+ * Stores market data in the app's Postgres tables at TIMESCALE_URL, as the app does with TIMESCALE_MARKET_DATA_ENABLED.
+ * Calls for other tables go to Convex.
  */
 import { FEED_RECORDS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../convex/functions/feeds";

@@ -61,7 +61,10 @@ const REAL_BINGX_URLS = {
   rest: "https://open-api.bingx.com",
   webSocket: "wss://open-api-swap.bingx.com/swap-market",
 } as const;
-/** Default candle intervals. The app has fourteen; one is enough to detect gaps, with a fourteenth of the writes. */
+/**
+ * Default candle intervals. The app ingests fourteen intervals; one is enough to detect gaps, and needs a fourteenth of
+ * the writes.
+ */
 const DEFAULT_INTERVALS = "1m";
 
 /** Returns one message per violation of the app's environment contract. Messages name the key but never its value. */

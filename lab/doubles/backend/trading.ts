@@ -100,7 +100,7 @@ export async function executeTrade(
     mode: config.mode,
     client_order_id,
   });
-  // As in the app, the kill switch is checked again after the insert. Closing a position ignores it.
+  // As in the app, the kill switch is checked again after the trade is recorded. It does not block closing a position.
   if (kind === "entry" && (await loadAgentConfig(store, config.allowed_instruments)).kill_switch) {
     await updateRows(store, "trades", [equalsFilter("id", trade.id)], { status: "rejected" });
     throw new Error(KILL_SWITCH_MESSAGE);

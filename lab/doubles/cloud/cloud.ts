@@ -14,8 +14,8 @@ import { TailnetApiDouble } from "./tailnet-api";
 import { VultrApiDouble } from "./vultr-api";
 
 /**
- * Delay until a new instance joins the tailnet. It takes minutes in reality; this is just long enough to make callers
- * wait.
+ * Delay until a new Vultr instance joins the tailnet. A real one takes minutes; this is just long enough to make
+ * callers wait.
  */
 const BOOT_DELAY_MS = 2_500;
 

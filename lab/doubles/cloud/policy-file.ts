@@ -1,6 +1,6 @@
 /**
- * Parses a Tailscale policy file (JSON with comments and trailing commas) and runs its tests, as Tailscale does on
- * every update.
+ * Parses a Tailscale policy file (JSON with comments and trailing commas) and runs the ACL tests in it, as Tailscale
+ * does on every update.
  */
 
 interface Grant {
@@ -43,13 +43,16 @@ const POLICY_KEYS = ["grants", "tests", "tagOwners", "src", "dst", "ip", "proto"
 const normalizeKeyCase = (key: string): string =>
   POLICY_KEYS.find((known) => known.toLowerCase() === key.toLowerCase()) ?? key;
 
-/** A failed policy test, in the format of Tailscale's API response. */
+/** A failed ACL test of a Tailscale policy file, in the format of Tailscale's API response. */
 export interface FailedTest {
   readonly user: string;
   readonly errors: readonly string[];
 }
 
-/** Returns the policy's tests that its grants do not satisfy. Groups and tags are compared by name. */
+/**
+ * Returns the ACL tests of a Tailscale policy file that its grants do not satisfy. Groups and tags are compared by
+ * name.
+ */
 export function findFailedTests({ grants = [], tests = [] }: PolicyFile): FailedTest[] {
   return tests.flatMap(({ src, proto = "tcp", accept = [], deny = [] }) => {
     const reaches = (target: string): boolean => {

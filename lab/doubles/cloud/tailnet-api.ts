@@ -1,7 +1,7 @@
 /**
- * Double of the parts of Tailscale's API that this project uses through the provider: the policy file (rejected if one
- * of its tests fails, as by the real API), devices, keys and split DNS. It also simulates a machine joining with an
- * auth key. It returns only the data that it was given.
+ * Double of the parts of Tailscale's API that this project uses through the Terraform provider: the policy file
+ * (rejected if one of its ACL tests fails, as by the real API), devices, keys and split DNS. It also simulates a
+ * machine joining with an auth key. It returns only the data that it was given.
  */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";

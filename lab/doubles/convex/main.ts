@@ -46,7 +46,7 @@ async function openDatabase(settings: Settings): Promise<Database> {
 
 function exitOnLeaseLoss(error: Error): void {
   log(`stopped: ${error.message}`);
-  // Like the real backend, treat a lost lease as a clean shutdown.
+  // Like the real backend, exit with 0 when another backend has taken over the database lease.
   process.exit(0);
 }
 
@@ -72,8 +72,8 @@ async function openStore(settings: Settings): Promise<DocumentStore> {
 }
 
 /**
- * Records the database's object store at the first start, and throws if it changes later, because stored files would be
- * missing.
+ * Records in the database which object store holds its files, at the first start. Throws if a later start configures a
+ * different one, because the stored files would be missing.
  */
 async function bindObjectStore(store: DocumentStore, place: string): Promise<void> {
   const bound = await store.fact("objects");

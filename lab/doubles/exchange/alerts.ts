@@ -1,4 +1,4 @@
-/** Double of the receiver of alerts and dead man's switch heartbeats. It records every request. */
+/** Double of the HTTP service that receives alerts and dead man's switch heartbeats. It records every request. */
 
 /** Maximum number of alerts, and of heartbeats, to keep. The oldest are dropped first. */
 const MAX_RECORDED_REQUESTS = 2_000;

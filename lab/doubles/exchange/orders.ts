@@ -124,7 +124,8 @@ export class Orders {
     const orders = since === -Infinity ? this.all : this.all.filter(({ at }) => at >= since);
     const recent = new Set(orders.map(({ clientOrderId }) => clientOrderId));
     for (const order of this.all) {
-      // A recent order counts as a duplicate of any earlier order with its id, however old.
+      // Older orders are counted too if they share a client order id with a recent order, because the recent one
+      // duplicates them.
       if (!recent.has(order.clientOrderId)) continue;
       bySource[order.source] = (bySource[order.source] ?? 0) + 1;
       if (order.clientOrderId) groups.set(order.clientOrderId, [...(groups.get(order.clientOrderId) ?? []), order]);

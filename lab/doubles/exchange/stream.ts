@@ -122,8 +122,8 @@ const PARAMETERLESS_TOPICS: Readonly<
 export const PUBLISH_INTERVAL_MS = FAST_TOPIC_INTERVAL_MS;
 
 /**
- * Returns the send times of a topic in (lastMs, nowMs]: only the newest, except for trades, of which up to 100 are
- * caught up.
+ * Returns the times in (lastMs, nowMs] at which a topic's messages are due: up to 100 for a trade topic, and only the
+ * newest for any other topic.
  */
 export function dueTimes({ everyMs, dataType }: Topic, lastMs: number, nowMs: number): number[] {
   const newest = Math.floor(nowMs / everyMs) * everyMs;

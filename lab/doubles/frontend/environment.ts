@@ -1,5 +1,6 @@
 /**
- * The frontend's settings. The double rejects values that violate the contract, whereas the app falls back to defaults.
+ * The frontend double's settings. It rejects values that violate the app's environment contract, whereas the app falls
+ * back to defaults.
  */
 import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
 import type { AppService } from "../../../contracts/services";

@@ -1,4 +1,7 @@
-/** The pages of the double. Like the app's, they render in the browser: the HTML names no pair, and a script holds the catalog. */
+/**
+ * HTML pages of the frontend double. Like the app's, they render in the browser: the market catalog is in a script, and
+ * the HTML names no trading pair.
+ */
 import { DEFAULT_PAIRS, type FrontendSettings } from "./environment";
 
 export const SCRIPT_PATH = "/_next/static/chunks/double.js";
@@ -18,7 +21,8 @@ for (const section of document.querySelectorAll("[data-section]")) {
 }`;
 
 /**
- * Returns the pages' script. As in a build of the app, it contains each inlined pair list next to the default pairs.
+ * Returns the pages' browser script. As in a build of the app, the script contains both the configured and the default
+ * lists of trading pairs.
  */
 export function renderScript({ goldPairs, cryptoPairs }: Pick<FrontendSettings, "goldPairs" | "cryptoPairs">): string {
   const list = (pairs: readonly string[], defaults: string): string =>

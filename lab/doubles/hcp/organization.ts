@@ -302,7 +302,7 @@ export class Organization {
 
   private updateStateConsumers(workspace: Workspace, data: unknown, allow: boolean): Reply {
     const named = (data as readonly { readonly id: string }[]).map(({ id }) => id);
-    // go-tfe never sends an empty list when it adds or removes consumers.
+    // Reject an empty list of remote state consumers to add or remove; HashiCorp's client go-tfe never sends one.
     if (named.length === 0) return errorReply(422, "invalid attribute", "Data can't be blank");
     workspace.readers = [...workspace.readers.filter((id) => !named.includes(id)), ...(allow ? named : [])];
     return NO_CONTENT;

@@ -134,7 +134,7 @@ export class Runs {
         (_request, id) => okReply(this.configurationDocument(this.configurations.find((one) => one.id === id)!)),
       ],
       ["POST", /^\/runs$/, ({ data }) => this.create(data as RunDocument)],
-      // A plan and an apply have the id of their run.
+      // The double uses a run's id as the id of its plan and of its apply.
       [
         "GET",
         /^\/runs\/([^/]+)$/,

@@ -38,7 +38,8 @@ const BACKEND_DEFAULTS: EnvValues = {
   DISABLE_TEST_DATA_IN_DB: "true",
   TIMESCALE_URL: "postgres://legacy@127.0.0.1:5433/legacy",
   ...Object.fromEntries(Object.values(STORE_SWITCHES).map((key) => [key, "true"])),
-  // Matches the lab's tuning: the guardian detects a second worker only if both have the same interval.
+  // Same interval as in the lab's tuning: the guardian detects a second worker only if the legacy and Nomad workers use
+  // the same interval.
   DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",
   BINGX_WS_ENABLED: "true",
   // Set explicitly, because the app defaults to the real exchange.
@@ -78,7 +79,8 @@ export function legacyEnvironment(
   const pick = (belongs: (key: string) => boolean): EnvValues =>
     Object.fromEntries(Object.entries(app).filter(([key]) => belongs(key)));
   const environment = {
-    // A key that is in no contract configures a double, and the doubles read backend/.env.
+    // A variable that is in none of the app's environment contracts is a setting of a test double, so it goes to
+    // backend/.env, which the doubles read.
     backend: {
       ...BACKEND_DEFAULTS,
       CONVEX_URL: localhostUrl(ports.convex),

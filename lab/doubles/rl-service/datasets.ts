@@ -14,7 +14,7 @@ export function windowCount(features: number, windowSize = 30, stride = 1): numb
 }
 
 /**
- * Returns the number of rows to assume if the caller sends none: one per interval of the period.
+ * Returns the number of feature rows to assume if a request contains none: one per candle interval of the period.
  * @throws HttpError if the app does not support the interval
  */
 export function syntheticRowCount(interval: string, startAt: string, endAt: string): number {

@@ -55,7 +55,7 @@ export interface ScoredSignal {
   readonly confidence?: number | null;
 }
 
-/** Computes two of the app's features, under the app's names. */
+/** Computes two of the app's model input features from candles, under the app's feature names. */
 export function extractFeatures(
   closes: readonly number[],
   auxiliary: readonly ScoredSignal[],

@@ -1,4 +1,4 @@
-/** `gvfx lab break` and `gvfx lab heal`. */
+/** `gvfx lab break` and `gvfx lab heal`: inject faults into the lab's machines and jobs, and revert them. */
 import { setTimeout as pause } from "node:timers/promises";
 import { Argument, Option, type Command } from "commander";
 import { containerAddress } from "../../../constructs/lab/names";
@@ -42,7 +42,10 @@ export function createLabFaultInjector(env: Environment, lab: Lab, engine = new 
   });
 }
 
-/** Returns job operations that connect to Nomad lazily, so that machine faults work without Nomad. */
+/**
+ * Returns the Nomad operations for injecting faults into jobs. They connect on first use, so that machine faults can be
+ * injected while Nomad is down.
+ */
 function createJobControl(env: Environment, lab: Lab): JobControl {
   const nomad = () => {
     const client = labClients(env, lab, readLabAccess(env)).nomad;

@@ -68,7 +68,7 @@ export interface FaultInjectorProps extends NetworkNamespacesProps {
 export interface BreakOptions {
   /** Packet delay added by the `slow` action. @default 200 ms */
   readonly delay?: Duration;
-  /** Planned end of the fault. Informational. */
+  /** Time at which the fault is planned to end. It is only recorded and displayed. */
   readonly until?: Date;
 }
 
@@ -81,7 +81,7 @@ export const DEFAULT_PACKET_DELAY = Duration.ms(200);
 const FREEZE_ATTEMPTS = 4;
 const FREEZE_RETRY_INTERVAL = Duration.ms(500);
 
-/** A planned fault injection, with its ledger entry if the fault lasts until it is healed. */
+/** A planned fault injection. A fault that lasts until it is reverted also has an entry for the fault ledger. */
 interface Injection {
   readonly title: string;
   readonly record?: FaultRecord;
@@ -99,7 +99,7 @@ export class FaultInjector {
 
   /**
    * Injects a fault into the named targets, skipping those that already have it.
-   * @returns the new ledger entries, so that the caller can heal exactly these
+   * @returns the new fault ledger entries, so that the caller can revert exactly these faults
    * @throws Error when a name is unknown or does not support the action (nothing is injected then), or Docker fails
    */
   async break(
@@ -133,7 +133,8 @@ export class FaultInjector {
     const fresh = injections.filter((_, index) => !holding[index]);
     for (const { title } of injections.filter((_, index) => holding[index])) report(`${title}: already in effect`);
     await this.ledger.add(fresh.flatMap(({ record }) => record ?? []));
-    // Inject concurrently: stopping three servers one after another would test a different failure.
+    // Inject concurrently, because servers that stop one after another are a different failure from a simultaneous
+    // outage.
     const results = await Promise.allSettled(fresh.map(async ({ act, title }) => (await act(), report(title))));
     const failed = results.flatMap((result, index) =>
       result.status === "rejected" ? [{ injection: fresh[index], error: result.reason as Error }] : [],
@@ -272,7 +273,8 @@ export class FaultInjector {
       case "crash-engine":
       case "crash-nomad": {
         const [unit, ...others] = UNITS_BY_CRASH_FAULT[action];
-        // Also stop the unit, or systemd would restart it two seconds later. Containers keep running.
+        // Stop the systemd unit after killing it, or systemd would restart it two seconds later. The node's containers
+        // keep running.
         const script = `systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${[...others, unit].join(" ")}`;
         return lasting(action, `${agent} killed, and not started again`, docker("exec", "sh", "-c", script));
       }
@@ -410,7 +412,8 @@ export class FaultInjector {
 
   /** Reverts one fault. Idempotent; does nothing if the container was removed. */
   private async undo({ fault, container, within }: FaultRecord): Promise<void> {
-    // Membership faults are stored on the control server, so the machine need not be running.
+    // Tailnet membership faults (an expired key, removed tags) are reverted on the tailnet's control server, so the
+    // machine need not be running.
     if (isMembershipFault(fault)) return this.runMembershipScript(fault, this.machineName(container), "heal");
     const engine = within ? this.props.engine.inside(within) : this.props.engine;
     if (within && !(await this.props.engine.inspect([within]))[0]?.running) return;
@@ -421,7 +424,8 @@ export class FaultInjector {
     } else if (fault === "stop" || fault === "kill") {
       if (!state.running) await engine.text(["start", container]);
     } else if (state.running) {
-      // Only for running containers: stopping one discards its network namespace, and the fault with it.
+      // The remaining faults need reverting only in a running container: stopping a container discards its network
+      // namespace, and any fault in it.
       if (isCrashFault(fault))
         await engine.text(["exec", container, "systemctl", "start", ...UNITS_BY_CRASH_FAULT[fault]]);
       else
@@ -433,7 +437,10 @@ export class FaultInjector {
   }
 }
 
-/** systemd units of each crash fault: first the unit to kill, then any that would restart it. */
+/**
+ * The systemd units to stop for each fault that crashes a service: first the unit to kill, then any that would restart
+ * it.
+ */
 const UNITS_BY_CRASH_FAULT = {
   "crash-consul": ["consul"],
   "crash-nomad": ["nomad"],

@@ -36,20 +36,26 @@ const faultRecordSchema = z.object({
   fault: z.enum(FAULTS),
   /** Name of the affected machine or job. */
   name: z.string(),
-  /** Name of the target group, such as "consul", if one was given. Healing that group heals this fault too. */
+  /**
+   * Name of the target group, such as "consul", if the fault was injected into a group. `gvfx lab heal <group>` then
+   * reverts this fault too.
+   */
   group: z.string().optional(),
   container: z.string(),
   /** For a task: the node container whose Docker daemon runs `container`. */
   within: z.string().optional(),
   since: z.iso.datetime(),
-  /** Planned end of the fault. Informational. */
+  /** Time at which the fault is planned to end. It is only displayed. */
   until: z.iso.datetime().optional(),
 });
 export type FaultRecord = z.output<typeof faultRecordSchema>;
 
 const ledgerSchema = z.object({ version: z.literal(1), broken: z.array(faultRecordSchema) });
 
-/** Age at which a ledger lock is assumed to be left by a crash. An update takes only milliseconds. */
+/**
+ * Age at which the fault ledger's lock is assumed to be left over from a crash. An update holds the lock only for
+ * milliseconds.
+ */
 const STALE_LOCK_AGE = Duration.seconds(5);
 const LOCK_RETRY_INTERVAL = Duration.ms(20);
 
@@ -75,7 +81,7 @@ export class FaultLedger {
     return parsed.data.broken;
   }
 
-  /** Adds entries. An existing entry keeps its start time. */
+  /** Adds faults to the ledger. A fault that is already recorded keeps its start time. */
   async add(entries: readonly FaultRecord[]): Promise<void> {
     await this.change((all) => [...all, ...entries.filter((entry) => !all.some((other) => isSameFault(other, entry)))]);
   }
@@ -133,7 +139,7 @@ function tryAcquireLock(lock: string): boolean {
   try {
     if (Date.now() - statSync(lock).mtimeMs > STALE_LOCK_AGE.milliseconds) rmdirSync(lock);
   } catch {
-    // The lock's owner removed it first.
+    // The process that held the ledger lock has released it in the meantime.
   }
   return false;
 }

@@ -35,8 +35,8 @@ const BUILT_IN_CHAINS = ["INPUT", "OUTPUT", "FORWARD"];
 const NETEM_MISSING = "gvfx: no netem";
 
 /**
- * Returns a script that drops a machine's traffic with the lab's network. Local traffic still passes, as does the
- * gateway's, through which the operator reaches published ports.
+ * Returns a script that drops a machine's traffic to and from the lab's network. Local traffic still passes, as does
+ * traffic with the Docker network's gateway, through which the operator reaches published ports.
  */
 export function partitionScript({ address, prefixLength, gateway }: ContainerNetwork): string {
   const subnet = `${address}/${prefixLength}`;
@@ -49,8 +49,8 @@ export function partitionScript({ address, prefixLength, gateway }: ContainerNet
 }
 
 /**
- * Returns a script that drops RPC and gossip between Nomad servers. Other traffic, including that of their own clients,
- * is unaffected.
+ * Returns a script that drops RPC and gossip between Nomad servers. Other traffic, including that of the Nomad clients
+ * on the same machines, is unaffected.
  */
 export function blockNomadPeersScript({ address, prefixLength }: ContainerNetwork, peers: readonly string[]): string {
   const ports = `${CLUSTER_PORTS.nomadRpc}:${CLUSTER_PORTS.nomadSerf}`;
@@ -90,7 +90,10 @@ export function blockClusterPortsScript(
   ]);
 }
 
-/** Returns a script that drops direct peer traffic, which is UDP. The relay uses TCP. */
+/**
+ * Returns a script that forces tailnet traffic through the relay, which uses TCP, by dropping direct UDP traffic
+ * between peers.
+ */
 export function forceRelayScript({ address, prefixLength }: ContainerNetwork): string {
   return installChainScript(RELAY_CHAIN, `${address}/${prefixLength}`, [
     `-i "$device" -p udp -j DROP`,

@@ -19,7 +19,10 @@ export interface LoadOptions {
   readonly reads?: readonly string[];
   /** A non-idempotent POST request, and its share of all requests, from 0 to 1. @default none */
   readonly write?: { readonly path: string; readonly body: (id: string) => unknown; readonly share: number };
-  /** Sent as Bearer token. @default none */
+  /**
+   * Bearer token to send with every request.
+   * @default none
+   */
   readonly token?: string;
   /** Timeout of each request. @default 10 s */
   readonly timeout?: Duration;
@@ -73,8 +76,8 @@ export function startLoad(options: LoadOptions): RunningLoadTest {
   const now = (): number => performance.now() - began;
   const limit = duration ? Math.round((rate * duration.milliseconds) / 1_000) : Infinity;
   const inFlight = new Set<Promise<void>>();
-  // Cap the requests in flight at rate × timeout. More occur only when this machine falls behind, and would exhaust its
-  // file descriptors.
+  // Cap the requests in flight at rate × timeout. That number is exceeded only when this machine falls behind schedule,
+  // and further requests would exhaust its file descriptors.
   const maxInFlight = Math.ceil((rate * timeout.milliseconds) / 1_000);
 
   const send = async (n: number): Promise<void> => {
@@ -119,7 +122,10 @@ export function startLoad(options: LoadOptions): RunningLoadTest {
   return { run, done: sendAll(), currentResult: () => tally.result(now() / 1_000) };
 }
 
-/** Whether request number `n` falls in an evenly spread share of all requests. For 30 %, three of any ten do. */
+/**
+ * Returns whether request number `n` is selected when a fraction `share` of all requests is picked at even intervals.
+ * For 0.3, three of any ten consecutive requests are selected.
+ */
 export function isInShare(n: number, share: number): boolean {
   return Math.floor((n + 1) * share + 1e-9) > Math.floor(n * share + 1e-9);
 }

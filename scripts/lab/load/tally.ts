@@ -30,7 +30,8 @@ export interface LoadResult extends RequestCounts {
   /** Target rate in requests per second. */
   readonly rate: number;
   /**
-   * Number of requests sent more than `LATE_MS` behind schedule, which means that the sender could not keep the rate.
+   * Number of requests sent more than `LATE_SEND_THRESHOLD_MS` behind schedule, which means that the sender could not
+   * sustain the rate.
    */
   readonly late: number;
   readonly byMethod: Readonly<Record<"GET" | "POST", RequestCounts>>;
@@ -50,8 +51,8 @@ export interface LoadResult extends RequestCounts {
 }
 
 /**
- * Delay after which a request counts as sent late: four intervals at the usual 200 per second. Shorter delays leave
- * arrivals evenly spaced.
+ * Delay after which a request counts as sent late: four send intervals at the usual 200 requests per second. With
+ * shorter delays, requests still arrive evenly spaced.
  */
 export const LATE_MS = 20;
 /** Number of failures listed individually; enough to show a pattern. */

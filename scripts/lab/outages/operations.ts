@@ -20,7 +20,10 @@ const REQUESTS_PER_SECOND = 5;
 const READ_PATHS = ["/health", "/ops/ingestion/runs?page_size=1"];
 /** Journal lines to search: twenty minutes of output from a Nomad agent that logs errors continuously. */
 const JOURNAL_LINES = 20_000;
-/** Retry messages to parse: more than all templates on a node can log during the longest backoff. */
+/**
+ * Number of template retry messages to parse from the Nomad agent's log: more than all templates on a node can log
+ * during the longest backoff.
+ */
 const RETRY_LINES = 500;
 
 export async function createLabOutageOperations(

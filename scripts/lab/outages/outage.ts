@@ -19,7 +19,7 @@ export interface TaskContainer {
 /** The lab operations that an outage test uses. */
 export interface OutageOperations {
   readonly status: () => Promise<LabStatus>;
-  /** Containers of the tasks that should always run. */
+  /** Returns the containers of the Nomad tasks that should always be running. */
   readonly tasks: () => Promise<readonly TaskContainer[]>;
   /** Returns the IDs of all containers now running on the nodes. */
   readonly running: () => Promise<ReadonlySet<string>>;
@@ -53,16 +53,16 @@ export interface OutageResult {
  */
 const SAMPLE_INTERVAL = Duration.seconds(5);
 /**
- * How long the lab must stay healthy to count as recovered. A health check that is about to fail does so within its
- * interval plus its timeout.
+ * How long the lab must stay healthy to count as recovered. A health check can take its interval plus its timeout to
+ * report a failure.
  */
 const MIN_HEALTHY_TIME = Duration.seconds(10);
 /**
- * Time allowed for recovery: twice the longest backoff between template retries (Nomad's default is one minute), plus
- * time for their effects.
+ * Time allowed for the lab to recover from an outage: twice the longest backoff between Nomad template retries (one
+ * minute by default), plus time for the rendered templates to take effect.
  */
 export const RECOVERY_TIMEOUT = Duration.minutes(3);
-/** Time allowed for one template retry, equal to the time that a connection may take. */
+/** Time allowed for a Nomad template retry to finish after it is due, equal to the time that a connection may take. */
 const TEMPLATE_RETRY_DURATION = Duration.seconds(3);
 
 /**
@@ -139,8 +139,8 @@ export async function runOutage(
 }
 
 /**
- * Waits until the lab stays healthy and no template retry is pending. Returns when it became healthy, or the remaining
- * problems.
+ * Waits until the lab stays healthy and no Nomad template retry is pending. Returns the time at which the lab became
+ * healthy or, on timeout, the remaining problems.
  */
 async function waitUntilRecovered(
   healedAt: number,

@@ -17,12 +17,12 @@ export interface StatusDependencies extends CommandIo {
 }
 
 /**
- * Returns the lab's status together with operators' claims. Drills call `collectStatus` instead, because claims must
- * not affect their wait for a healthy platform.
+ * Returns the lab's status together with the claims (locks in Consul) of operator commands. Drills call `collectStatus`
+ * instead, because claims must not affect their wait for a healthy platform.
  */
 async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ObservedClaims>> {
   const status = await collectStatus(env, lab);
-  // An unreachable Consul is already among the problems.
+  // Claims cannot be read while Consul is unreachable, and the status already reports that as a problem.
   if ("error" in status.consul) return status;
   const { claims } = await readClaims(connect(env));
   return { ...status, claims, problems: [...status.problems, ...claimProblems(claims, commandHints(env))] };

@@ -5,7 +5,10 @@
 import { IdCounts, RequestCounts, type IdReport } from "../../exchange/request-counts";
 
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
-/** Longest time that reporting an id to the exchange double, which is nearby, may delay a request. */
+/**
+ * Timeout for reporting a request id to the exchange double. The double is nearby, and the request waits for the
+ * report.
+ */
 const REPORT_TIMEOUT_MS = 2_000;
 
 export class RequestTracker {

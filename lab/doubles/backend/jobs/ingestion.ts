@@ -1,6 +1,6 @@
 /**
- * The worker's ingestion state: buffered rows, run windows and flushes. It has no timers or sockets, so it can be
- * unit-tested.
+ * Buffers the worker's market data rows and ingestion run records, and flushes them to the store. It has no timers or
+ * sockets, so it can be unit-tested.
  */
 import type { Feed } from "../../../../contracts/markets";
 import { writeRows } from "../feeds";
@@ -11,7 +11,10 @@ import { RunWindow, WINDOW_MS } from "./run-window";
 
 /** Bounds of the retry delay after a failed write, which doubles each time, as in the app. */
 const BACKOFF = { firstMs: 2_000, longestMs: 30_000 } as const;
-/** Maximum number of run windows buffered while the store is unreachable: more than an hour's worth. */
+/**
+ * Maximum number of ten-second ingestion run windows buffered while the store is unreachable: more than an hour's
+ * worth.
+ */
 const MAX_UNWRITTEN_WINDOWS = 500;
 
 export class Ingestion {
@@ -21,7 +24,7 @@ export class Ingestion {
   private window: RunWindow;
   private readonly unwritten: RunWindow[] = [];
   private prepared = false;
-  /** Whether REST polling is allowed, which is the case while no other worker has a run in progress. */
+  /** Whether this worker may poll the exchange by REST. True while no other worker has an ingestion run in progress. */
   mayPoll = false;
   private progressed = false;
   private flushing = false;
@@ -58,7 +61,10 @@ export class Ingestion {
     this.seen.set(feed, seen);
   }
 
-  /** Records any progress since the previous tick, and starts a new run window when the current one has elapsed. */
+  /**
+   * Records whether data was ingested since the previous call, and starts a new ingestion run window when the current
+   * one has elapsed.
+   */
   tick(): void {
     const now = this.now();
     if (this.progressed) {
@@ -74,7 +80,8 @@ export class Ingestion {
   }
 
   /**
-   * Writes all buffered rows and run windows. Does nothing during another flush or during the backoff after a failure.
+   * Writes all buffered market data and ingestion run records to the store. Does nothing during another flush or during
+   * the backoff after a failure.
    */
   async flush(): Promise<void> {
     if (this.flushing || this.now() < this.notBefore) return;

@@ -1,7 +1,7 @@
 /**
  * Places one order per second, so that a drill can detect two active workers; the app's worker places none. The client
- * order id consists of the job and the current second of the clock that all containers share, so two workers of one job
- * place identical orders, which the exchange double counts as duplicates.
+ * order id consists of the Nomad job's name and the current second of the clock that all containers share, so two
+ * workers of one job place identical orders, which the exchange double counts as duplicates.
  */
 import type { BingxClient } from "../bingx";
 

@@ -12,8 +12,8 @@ const MAX_CANDLES_PER_POLL = 500;
 /** Overlap between consecutive polls, so that trades which the exchange lists slightly late are not missed. */
 const TRADE_OVERLAP_MS = 2_000;
 /**
- * Generous trade rate for sizing a request, because the endpoint takes no start time. The exchange double has two
- * trades per second.
+ * Upper estimate of the trade rate. The trades endpoint takes no start time, so a poll derives its `limit` from this
+ * rate. The exchange double produces two trades per second.
  */
 const TRADES_PER_SECOND = 5;
 const MAX_TRADES_PER_POLL = 1_000;
@@ -47,7 +47,7 @@ export class RestCycle {
 
   /**
    * Reads the times of the newest stored trades and candles, so that polling catches up from there. Must be called
-   * before the first write, which would hide the gap.
+   * before the worker's first write, because new rows would hide the gap left by downtime.
    * @throws Error if the store is unreachable; the call can be retried
    */
   async prepare(store: Store): Promise<void> {

@@ -1,26 +1,29 @@
 /**
- * This worker's rows in ingestion_runs: one run per feed, covering all pairs, for each consecutive ten-second window. A
- * run records its last progress, which shows when a killed worker really stopped. As in the app, runs start through
- * `startIfIdle`, so a second worker cannot start any meanwhile.
+ * Records this worker's activity in the table ingestion_runs: one run per feed, covering all pairs, for each
+ * consecutive ten-second window. A run records its last progress, which shows when a killed worker really stopped. As
+ * in the app, runs start through `startIfIdle`, so a second worker cannot start a run while one is open.
  */
 import { randomUUID } from "node:crypto";
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import { toIsoTime } from "../feeds";
 import { equalsFilter, updateRows, upsertRows, type Row, type Store } from "../store";
 
-/** Length of a run window. It yields 420 runs in ten minutes; the guardian reads the newest 1,000. */
+/**
+ * Time span that each of the worker's ingestion runs covers. It yields 420 runs in ten minutes, which is within the
+ * newest 1,000 that the guardian reads.
+ */
 export const WINDOW_MS = 10_000;
 const RUNS_TABLE = "ingestion_runs";
 /** Upsert key of a run's row. These fields are set at insert, so an index can find the row. */
 const UPSERT_KEY_FIELDS = ["id", "source_type", "started_at"];
 /**
- * Feed whose run serves as the lock for the whole window. The app's cycle lock is left to backfills, because this
- * worker is never idle.
+ * Feed whose ingestion run serves as the lock on all feeds during a window. The worker does not take the app's
+ * ingestion cycle lock: it is never idle, so it would block backfills forever.
  */
 const LOCK_FEED = FEED_NAMES[0];
 /**
- * `source_id` of the worker's runs. The app's API skips a feed that has an open run without a source id, and these runs
- * are almost always open (the app's stream opens none).
+ * `source_id` of the worker double's ingestion runs. The app's API skips a feed that has an open run without a source
+ * id. Unlike the app's stream, which opens no runs, the double almost always has one open, so its runs need an id.
  */
 const WORKER_SOURCE_ID = "worker";
 
@@ -105,8 +108,8 @@ export class RunWindow {
   }
 
   /**
-   * Tries to acquire the lock. On failure, records this worker in the holder's `waiting` field: the lab's evidence of
-   * two workers, which the app lacks.
+   * Tries to acquire the ingestion lock. On failure, records this worker in the `waiting` field of the lock holder's
+   * run, so that the lab can detect two concurrent workers. The app has no such field.
    */
   private async tryLock(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
     const started_at = toIsoTime(this.startMs);
@@ -137,8 +140,9 @@ export class RunWindow {
   }
 
   /**
-   * Writes the window's rows if it is new or has ended, and otherwise only their progress fields. Idempotent.
-   * @returns false while another worker's run holds the lock
+   * Writes the window's ingestion_runs rows in full if the window is new or has ended, and otherwise only their
+   * progress fields. Idempotent.
+   * @returns false while another worker's run holds the ingestion lock
    */
   async persist(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
     this.locked ||= await this.tryLock(store, timeoutMs, nowMs);

@@ -2,7 +2,10 @@
 import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 
-/** Interval between ticks: short enough to measure a one-second handover, and produces 30 MB a week. */
+/**
+ * Interval between heartbeat ticks. It is short enough to measure a one-second worker handover, and produces 30 MB of
+ * log a week.
+ */
 export const TICK_INTERVAL_MS = 100;
 
 /**
@@ -36,16 +39,16 @@ export class TickLog {
 }
 
 /**
- * Returns the name of an instance's tick log, which identifies the job and the instance.
- * @param job empty outside Nomad
+ * Returns the file name of a worker's heartbeat log, which identifies the Nomad job and the worker instance.
+ * @param job Nomad job name; empty outside Nomad
  */
 export function tickFileName(job: string, instance: string): string {
   return `ticks.${job || "none"}.${instance.replaceAll("/", "_")}.log`;
 }
 
 /**
- * Returns the folder for tick logs: LAB_TICK_FOLDER, else the allocation's shared data folder, or undefined outside
- * Nomad.
+ * Returns the folder for heartbeat logs: LAB_TICK_FOLDER, else the allocation's shared data folder, or undefined
+ * outside Nomad.
  */
 export function tickFolder(env: Readonly<Record<string, string | undefined>>): string | undefined {
   return env.LAB_TICK_FOLDER ?? (env.NOMAD_ALLOC_DIR && join(env.NOMAD_ALLOC_DIR, "data"));

@@ -40,7 +40,7 @@ const job = process.env.NOMAD_JOB_ID ?? "";
 const monotonic = await monotonicClock();
 let socket: WebSocket | undefined;
 
-// Start ticking before anything else: a worker counts as running as soon as its process starts.
+// Start the heartbeat log before anything else: a worker counts as running as soon as its process starts.
 const tickLogFolder = tickFolder(process.env);
 if (tickLogFolder) {
   try {

@@ -41,7 +41,8 @@ async function upsert(
 ): Promise<Fields[]> {
   const known = new Map<string, MatchedDocument>();
   if (onConflict.length > 0 && rows.length > 0) {
-    // Narrow the scan by the conflict fields that have the same value in all rows.
+    // Narrow the scan for existing documents by those `onConflict` fields that have the same value in all upserted
+    // rows.
     const constant = onConflict.filter((field) =>
       rows.every(
         (row) => row[field] !== undefined && toCanonicalText(row[field]) === toCanonicalText(rows[0][field] as Value),

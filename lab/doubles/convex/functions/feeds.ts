@@ -81,7 +81,10 @@ const trades: Feed = {
 
 export const FEED_TABLES: readonly Feed[] = [candles, tickers, markIndex, openInterest, orderbook, funding, trades];
 
-/** Returns the stored documents in the key range of one group's rows, keyed by the last index field. */
+/**
+ * Returns the stored documents in the index range spanned by a group of rows that share their leading index fields. The
+ * result is keyed by the last index field.
+ */
 async function findExistingDocuments(
   db: DocumentWriter,
   feed: Feed,

@@ -46,7 +46,8 @@ const newIngestionRun = (args: Fields, now: string): Fields => ({
 const clamp = (value: number, min: number, max: number): number => Math.max(min, Math.min(value, max));
 
 /**
- * Returns up to `count` runs, newest first. To filter by feed it scans 25 times as many (100 to 1000), as the app does.
+ * Returns up to `count` ingestion runs, newest first. To filter by feed, it scans 25 × `count` runs (at least 100, at
+ * most 1000), as the app does.
  */
 async function findIngestionRuns(db: DocumentReader, args: Fields, count: number): Promise<Run[]> {
   const equal: [string, string | null][] = [];

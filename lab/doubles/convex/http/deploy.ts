@@ -30,8 +30,8 @@ function schemaChange({ id, indexes }: Push) {
 }
 
 /**
- * Returns the analysis from which the CLI generates code. It lists no functions, because the double does not analyze
- * modules.
+ * Returns the module analysis of a push, from which the Convex CLI generates code. It lists no functions, because the
+ * double does not analyze modules.
  */
 function pushAnalysisJson({ next }: Push) {
   const definition = {

@@ -1,6 +1,6 @@
 /**
- * Single-writer lease. As in Convex's crates/postgres/src/lib.rs, the backend with the latest start time, by its own
- * clock, holds it.
+ * Lease that allows only one Convex backend to write to a database. As in Convex's crates/postgres/src/lib.rs, the
+ * backend with the latest start time, by its own clock, holds the lease.
  */
 import type { Database, Sql } from "./sql";
 

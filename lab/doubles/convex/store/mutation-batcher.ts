@@ -9,7 +9,10 @@ interface QueuedMutation {
   reject(error: unknown): void;
 }
 
-/** Maximum number of mutations per transaction, which bounds how long the first waits for the last. */
+/**
+ * Maximum number of mutations per transaction, which bounds how long the first mutation of a batch waits for the
+ * commit.
+ */
 const MAX_MUTATIONS_PER_TRANSACTION = 64;
 
 export class MutationBatcher {
@@ -48,8 +51,8 @@ export class MutationBatcher {
   }
 
   /**
-   * Runs the mutations sequentially in one transaction. If one throws, each is retried in its own, so that the others
-   * succeed.
+   * Runs the mutations sequentially in one transaction. If one throws, each is retried in a separate transaction, so
+   * that the others succeed.
    */
   private async run(batch: readonly QueuedMutation[]): Promise<void> {
     let mutationThrew = false;

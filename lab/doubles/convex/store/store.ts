@@ -12,7 +12,10 @@ import { TableLocks } from "./table-locks";
 const FIRST_TABLE_NUMBER = 10_001;
 const FIRST_SYSTEM_TABLE_NUMBER = 1;
 
-/** A SQL relation that does not back a Convex table yet, or no longer does. It is dropped at the next start. */
+/**
+ * A SQL table that holds imported documents until it replaces a live Convex table. If unused, it is dropped at the next
+ * start.
+ */
 export interface StagedTable {
   readonly name: string;
   readonly relation: number;
@@ -110,7 +113,9 @@ export class DocumentStore {
     return number;
   }
 
-  /** Makes a relation the table's current storage, and recreates the view convex_<table> for inspection with psql. */
+  /**
+   * Makes a SQL table the storage of a Convex table, and recreates the view convex_<table> for inspection with psql.
+   */
   private async attachRelation(sql: Sql, { name, number, relation }: Table): Promise<void> {
     await sql.all(
       "INSERT INTO tables VALUES ($1, $2, $3) ON CONFLICT (name) DO UPDATE SET number = excluded.number, relation = excluded.relation",
@@ -191,7 +196,7 @@ export class DocumentStore {
     return this.locks.shared(async () => (await this.relation(this.db.reads, table)?.page(page)) ?? []);
   }
 
-  /** Creates a relation for a table's new content, which is invisible until `swap`. */
+  /** Creates a staged SQL table for a Convex table's new content, which readers do not see until `swap`. */
   stage(name: string): Promise<StagedTable> {
     return this.write(async (sql) => {
       const relation = await this.newRelation(sql);
@@ -254,7 +259,7 @@ export class DocumentStore {
     await this.dropStaged();
   }
 
-  /** Drops the relations that no table uses, after any exports that still read them have finished. */
+  /** Drops the SQL tables that back no Convex table, after any exports that still read them have finished. */
   async dropStaged(): Promise<void> {
     const rows = await this.db.reads.all(`SELECT name FROM facts WHERE name LIKE '${STAGED_KEY_PREFIX}%'`);
     for (const row of rows) {

@@ -5,7 +5,7 @@ export class TableLocks {
   private gate: Promise<void> | undefined;
   private drained: (() => void) | undefined;
 
-  /** Runs `run` under a shared lock, which excludes only `exclusive`. */
+  /** Runs `run` under the shared lock, so that it never overlaps with a call of `exclusive`. */
   async shared<T>(run: () => Promise<T>): Promise<T> {
     while (this.gate) await this.gate;
     this.active++;
@@ -16,9 +16,10 @@ export class TableLocks {
     }
   }
 
-  /** Runs `run` under the shared lock, after all earlier calls for any of the same names. */
+  /** Runs `run` under the shared lock, after all earlier calls that lock any of the same table names have finished. */
   serialized<T>(names: readonly string[], run: () => Promise<T>): Promise<T> {
-    // Join all queues synchronously, so that any two callers have the same order in every queue.
+    // Join the queues of all named tables synchronously, so that any two callers have the same order in every queue and
+    // cannot deadlock.
     const before = [...new Set(names)].map((name) => this.tails.get(name));
     const turn = Promise.all(before).then(() => this.shared(run));
     const tail = turn.then(

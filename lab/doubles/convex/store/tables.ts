@@ -56,7 +56,7 @@ export class Relation {
 
   /**
    * Creates the schema's indexes for `table`, plus indexes on creation time and id. Bulk loading is several times
-   * faster without them: ids are random, so every row costs a disk read once their index outgrows memory.
+   * faster before the indexes exist: ids are random, so every row costs a disk read once the id index outgrows memory.
    */
   async createIndexes(table: string): Promise<void> {
     await this.sql.all(`CREATE UNIQUE INDEX ${this.name}_id ON ${this.name} (id)`);
@@ -82,7 +82,7 @@ export class Relation {
     if (by?.to !== undefined) conditions.push(`${this.fieldExpression(by.field)} <= ${param(by.to)}`);
     const where = conditions.length > 0 ? ` WHERE ${conditions.join(" AND ")}` : "";
     const direction = order.toUpperCase();
-    // Missing values come first in Convex; NULLS FIRST on ascending, LAST on descending.
+    // Convex sorts missing values before all others, so use NULLS FIRST when ascending and NULLS LAST when descending.
     const keys = [...(by ? [this.fieldExpression(by.field)] : []), "creation_time", "id"].map(
       (key) => `${key} ${direction}`,
     );

@@ -63,8 +63,8 @@ export class Snapshot {
   }
 
   /**
-   * Returns the notation that a table's generated schema declares. Without a schema it is "legacy", as in the real
-   * import.
+   * Returns the number notation that a table's generated_schema.jsonl declares. Without that file it is "legacy", in
+   * which every number is a float, as in the real import.
    */
   async notation(table: string): Promise<Notation> {
     for await (const line of this.lines(schemaPath(table))) {

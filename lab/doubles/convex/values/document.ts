@@ -82,7 +82,7 @@ export function parseImportedDocument(line: string, notation: Notation = "unifor
 function validateSystemFields(id: unknown, creationTime: unknown, text: string): StoredDocument {
   if (typeof id !== "string")
     throw new Error("InvalidIdError: Provided document ID doesn't match '_id' field, which must be a string");
-  // This also rejects an int64, which results when a JSON tool drops the decimal point of a creation time.
+  // The type check also rejects an int64 creation time, which results when a JSON tool drops the decimal point.
   if (typeof creationTime !== "number")
     throw new Error(
       `InvalidCreationTimeError: Provided creation time doesn't match '_creationTime' field ${String(creationTime)}, which must be a float`,

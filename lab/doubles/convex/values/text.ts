@@ -96,7 +96,7 @@ function scanValue(scanner: JsonScanner, notation: Notation): Value {
 
 /**
  * Matches text that JSON.parse may misread: integers, tagged values, `__proto__` and surrogate escapes. A false
- * positive only costs time.
+ * positive only selects the slower parser.
  */
 const NEEDS_SCANNER = /(?:^|[:[,])\s*-?\d+\s*(?:$|[,}\]])|"(?:\$|__proto__)|\\u[dD]/;
 
@@ -109,8 +109,8 @@ export function parseSnapshotText(text: string, notation: Notation): Value {
 }
 
 /**
- * Parses canonical text. Uses JSON.parse, which is about twenty times faster, unless the text needs the scanner, as an
- * int64 does.
+ * Parses a value in the exact format of an export. Uses JSON.parse, which is about twenty times faster than
+ * `JsonScanner`, unless it would misread the text, as it would an int64.
  */
 export function parseCanonicalText(text: string): Value {
   return NEEDS_SCANNER.test(text) ? parseSnapshotText(text, "uniform") : (JSON.parse(text) as Value);

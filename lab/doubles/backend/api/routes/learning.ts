@@ -1,4 +1,4 @@
-/** Routes for training, which waits for the RL service, and for the RL service's status. */
+/** API routes that request training from the RL service and wait for the result, or report that service's status. */
 import { findPair } from "../../pairs";
 import { fetchCandleRows } from "../../feeds";
 import { insertRow, queryRows, type Row } from "../../store";

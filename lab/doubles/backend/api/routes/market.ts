@@ -76,8 +76,8 @@ function parseStringList(value: unknown, name: string): string[] | undefined {
 }
 
 /**
- * Ingests the pairs and intervals in the request body. `batchesKey` is this route's body field for the number of
- * batches.
+ * Ingests market data for the pairs and intervals in the request body.
+ * @param batchesKey name of the body field that holds the number of candle batches to fetch
  */
 async function runIngestion(
   call: RouteRequest,
@@ -142,7 +142,7 @@ const backfillDataSource: Handler = async (call) => {
   return { status: 202, body: { status: "accepted" } };
 };
 
-/** Wraps a handler of POST /ops/ingestion/:source/... to reject every source but BingX. */
+/** Wraps a handler of POST /ops/ingestion/:source/... so that it rejects every data source except BingX. */
 const requireBingxSource =
   (handler: Handler): Handler =>
   (call) => {

@@ -1,4 +1,4 @@
-/** Monitoring routes for operators. Where the app hides a store failure behind a 200, so does the double. */
+/** Monitoring routes for operators. Routes that return 200 in the app despite a database failure do so here too. */
 import { FEED_NAMES } from "../../../../../contracts/markets";
 import { summarizeGapHealth } from "../../gaps";
 import { findPair, storedPairs } from "../../pairs";
@@ -16,8 +16,8 @@ import {
 } from "../router";
 
 /**
- * Wraps a handler to return 200 with a fallback body when the store fails, as the app does. Zeros in a response
- * therefore prove nothing.
+ * Wraps a handler to return 200 with a fallback body when the store fails, as the app does. A count of zero in a
+ * response can therefore mean either no rows or a store failure.
  */
 function withStoreFallback(handler: Handler, fallback: (call: RouteRequest) => unknown): Handler {
   return async (call): Promise<Reply> => {

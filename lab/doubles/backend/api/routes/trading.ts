@@ -23,7 +23,7 @@ import {
 import { recordAuditEvent } from "./market";
 
 const AGENT_ID = "gold-rl-agent";
-/** The app's trading pass considers five signals. */
+/** Number of most recent trading signals that one pass of the trading agent processes, as in the app. */
 const SIGNALS_PER_TRADING_PASS = 5;
 
 const getAgentConfig = ({ store, settings }: ApiContext): Promise<AgentConfig> =>
