@@ -43,14 +43,17 @@ function formatRecord(entry: EnvEntry): string {
   return `  { ${fields.filter(Boolean).join(", ")} },`;
 }
 
-/** Replaces the records in the catalog's source. Comment lines stay above the key that they precede. */
+/**
+ * Replaces the entries in the source text of contracts/env-catalog.ts. Comment lines stay above the key that they
+ * precede.
+ */
 function replaceRecords(source: string, entries: readonly EnvEntry[]): string {
   const [, head, records, tail] = /^(.*?const VARIABLES = \[\n)(.*?)(\] as const.*)$/s.exec(
     source.replaceAll("\r\n", "\n"),
   )!;
   const previous = [...records.matchAll(/^((?: *(?:\/\/.*)?\n)*) *\{\s*key: "(\w+)"/gm)];
   const lines = entries.map((entry) => {
-    // A key may have several records, so each match is used once.
+    // The catalog may list a key several times, so match each previous entry only once.
     const index = previous.findIndex(([, , key]) => key === entry.key);
     const comment = index < 0 ? "" : previous.splice(index, 1)[0][1];
     return `${comment}${formatRecord(entry)}\n`;

@@ -5,7 +5,10 @@ import { needsDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
 
-/** Runs `apply` while holding the deploy's claim. `apply` passes each line of Terraform's output to `onLine`. */
+/**
+ * Runs `apply` while holding the deploy's claim (its lock against conflicting procedures). `apply` passes each line of
+ * Terraform's output to `onLine`.
+ */
 export type ClaimedApplyRunner = (
   stack: string,
   apply: (onLine: (line: string) => void) => Promise<void>,
@@ -26,8 +29,8 @@ export function createClaimedApplyRunner(task: ClaimContext): ClaimedApplyRunner
 }
 
 /**
- * Returns a handler for Terraform's output that declares a downtime only while the worker or a data-plane job is being
- * replaced. The rest of a rollout can take much longer.
+ * Returns a handler for Terraform's output lines that marks the deploy's claim as a downtime while the worker or a
+ * data-plane job is being replaced. The rest of the rollout, which can take much longer, is not marked.
  */
 export function trackDowntime(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
   const restarting = new Set<string>();
@@ -43,8 +46,8 @@ export function trackDowntime(held: Pick<HeldClaim, "beginDowntime" | "endDownti
 }
 
 /**
- * Throws before planning if a restore's claim blocks these stacks. A failure to read the claims is reported later, when
- * the deploy acquires its claim.
+ * Throws before planning if a running restore holds a claim (lock) that blocks these stacks. A failure to read the
+ * claims is reported later, when the deploy acquires its own claim.
  */
 export async function refuseDuringRestore(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {

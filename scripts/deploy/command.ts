@@ -140,8 +140,8 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
   await refuseVaultConflicts(connection);
   await approveNodeLogins(connection.env, connection.variables, signal);
   return reviewAdoption(connection, signal).catch((error: unknown) => {
-    // The CA file exists only after foundation was fully deployed. From then on, a pipeline without SSH access must be
-    // able to deploy.
+    // Tolerate an SSH failure once foundation has been fully deployed, which the CA file proves, so that a CI pipeline
+    // without SSH access can deploy.
     if (error instanceof SshFailure && existsSync(connection.env.nomad.authorityFile))
       return `the nodes were not checked for an adoption: ${error.message}`;
     throw error;
@@ -149,8 +149,8 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
 }
 
 /**
- * Permits the volumes' first boot. Throws only for a lost volume, so that deploying data-plane alone needs no SSH
- * access: without a permit, the jobs refuse an empty volume themselves.
+ * Permits the initialization of empty data volumes. Throws only if a volume's data was lost, so that deploying
+ * data-plane alone needs no SSH access. This is safe: without a permit file, a job refuses to start on an empty volume.
  */
 async function tryPermitFirstBoot(
   env: Environment,

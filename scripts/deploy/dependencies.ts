@@ -1,4 +1,4 @@
-/** Checks that the stacks that a stack depends on are deployed and up to date. */
+/** Checks that a stack's prerequisite stacks are deployed and up to date. */
 import type { Environment } from "../../environments/schema";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
@@ -61,8 +61,9 @@ async function checkPrerequisiteStack(
 }
 
 /**
- * Returns whether a change only updates an existing job or variable. Later stacks work with either version, whereas
- * they need the identities, policies and switches that they reference by name.
+ * Returns whether a change only updates an existing Nomad job or variable. Such a pending change does not block later
+ * stacks, which work with either version; they do need the identities, policies and switches that they reference by
+ * name.
  */
 function isJobOrVariableUpdate({ type, action }: PlannedChange): boolean {
   return action === "update" && (type === "nomad_job" || type === "nomad_variable");

@@ -14,7 +14,7 @@ export interface DeployOptions {
   /** Receives the plan, as printed by `terraform show -json`, and returns whether to apply it. @default always apply */
   readonly confirm?: (plan: unknown) => Promise<boolean>;
   /**
-   * Holds a claim during the apply.
+   * Runs the apply under a claim (a lock against conflicting procedures).
    * @default no claim, because `lab up` creates Consul itself and applies stacks in parallel
    */
   readonly underClaim?: ClaimedApplyRunner;

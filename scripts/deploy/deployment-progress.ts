@@ -2,7 +2,10 @@
 import type { NomadApi } from "../systems/nomad/api";
 import type { Deployment } from "../systems/nomad/schemas";
 
-/** Long enough to keep the load on the three Nomad servers low, and short enough for the operator to see progress. */
+/**
+ * Interval between deployment status requests: long enough to keep the load on the three Nomad servers low, and short
+ * enough for the operator to see progress.
+ */
 const POLL_INTERVAL_MS = 2_000;
 
 export interface DeploymentWatcher {

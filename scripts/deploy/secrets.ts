@@ -20,8 +20,8 @@ export async function describeMissingSecrets(connection: Connection, jobs: reado
 }
 
 /**
- * Reads the secret store, or returns undefined without a valid token. These stacks deploy without such a token, so an
- * expired ~/.vault-token must not block them.
+ * Reads the secret store, or returns undefined without a valid token. The stacks with jobs do not need that token to
+ * deploy, so an expired ~/.vault-token must not block them.
  */
 async function readPathsIfCredentialed(
   connection: Connection,

@@ -10,7 +10,7 @@ import type { SecretStore } from "./secret-store";
 import type { SshTarget } from "./ssh";
 import type { VaultClient } from "./vault";
 
-/** The least privileged Nomad token that a command needs. */
+/** The roles of Nomad tokens. A command requests the least privileged role that it needs. */
 export type NomadRole = "reader" | "operator" | "cutover-operator" | "management";
 
 /** The stack and Terraform output that hold each role's Nomad token. */
@@ -27,7 +27,7 @@ export interface ConsulEndpoint {
   /** The cutover operator's Consul token. */
   readonly token: string;
   readonly transport: TransportOptions;
-  /** The variable that names the CA file, for messages; unset in a lab. */
+  /** The environment variable that holds the CA file's path, for messages; undefined in a lab. */
   readonly caVariable?: string;
 }
 

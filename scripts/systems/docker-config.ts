@@ -11,7 +11,7 @@ import { run } from "./run";
 
 /** The key for Docker Hub's login, both in Docker's config file and in credential helpers. */
 export const DOCKER_HUB_AUTH_KEY = "https://index.docker.io/v1/";
-/** Long enough to unlock a keychain. */
+/** Timeout of a Docker credential helper, long enough for the operator to unlock a keychain. */
 const HELPER_TIMEOUT = Duration.minutes(1);
 
 const optionalString = z.string().optional();

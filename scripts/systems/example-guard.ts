@@ -10,8 +10,8 @@ import { blockExampleHosts, refuseExampleHost } from "./example-hosts";
 import { commandPath } from "../command/invocation";
 
 /**
- * Commands exempt from the guard. They never connect to the cluster, except `doctor`, which lists the example values
- * instead, and `lab`, which requires a lab.
+ * Commands that may run with the example's placeholder addresses. Most never connect to the cluster; `doctor` lists the
+ * placeholders instead of connecting, and `lab` requires a lab environment.
  */
 const EXEMPT_COMMAND_PATTERN = /^(preview|render|docs|review|images|hcp|doctor|lab)\b/;
 /** Commands that connect through Docker, and so bypass the check in the HTTP and SSH transports. */
@@ -19,7 +19,10 @@ const IMAGE_PUSH_COMMANDS = ["images push", "images mirror"];
 
 const guardedCommands = new WeakSet<Command>();
 
-/** Guards every command below `program`, including those that load their own environment. */
+/**
+ * Adds the check for placeholder addresses to every subcommand of `program`, including those that load their own
+ * environment.
+ */
 export function guardCommands(program: Command): Command {
   return program.hook("preAction", (_, command) => void guardedCommands.add(command));
 }

@@ -100,7 +100,9 @@ async function overwriteComment(
   return undefined;
 }
 
-/** Whether the token lacks permission; rate limiting uses the same status. */
+/**
+ * Whether a response means that the token lacks permission, as opposed to rate limiting, which uses the same status.
+ */
 function isPermissionDenied({ status, headers }: HttpResponse): boolean {
   return (
     (status === 403 && headers["retry-after"] === undefined && headers["x-ratelimit-remaining"] !== "0") ||

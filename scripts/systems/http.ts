@@ -10,7 +10,9 @@ import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { findProxy } from "./proxy";
 
-/** A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
+/**
+ * Default connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds.
+ */
 const CONNECT_TIMEOUT = Duration.seconds(5);
 /** Default response timeout, sized for small requests. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
@@ -213,7 +215,7 @@ interface FailoverOptions extends RequestOptions {
 
 /**
  * Sends a request to each server in turn until one responds.
- * @throws Unreachable for the first address, which operators recognize, if none responds
+ * @throws Unreachable if none responds. It names the first address, which is the one that operators know.
  */
 export async function requestWithFailover(
   system: string,

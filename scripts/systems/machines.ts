@@ -35,7 +35,7 @@ export function approveNodeLogins(
   variables: Variables,
   signal?: AbortSignal,
 ): Promise<void> {
-  // HCP Terraform's agent logs in from its own machine.
+  // Nothing to approve here with HCP Terraform: its agent logs in to the nodes from another machine.
   if (backend.kind === "hcp") return Promise.resolve();
   const targets = [...nodes, witness].flatMap(({ name, tailnetAddress, ssh }): SshTarget[] => {
     const { user, host = tailnetAddress, port, hostKey } = ssh;

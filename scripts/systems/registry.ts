@@ -71,12 +71,15 @@ const REDIRECT_STATUSES: readonly number[] = [301, 302, 303, 307, 308];
 
 export const registryCurlHint = (host: string): string => `curl -i https://${host}/v2/`;
 
-/** Whether an open, plain-HTTP registry such as the lab's is up. */
+/** Whether an unauthenticated, plain-HTTP registry such as the lab's is up. */
 export function isRegistryUp(host: string, transport: TransportOptions): Promise<boolean> {
   return respondsWithOk(`http://${host}/v2/`, transport);
 }
 
-/** Whether an open, plain-HTTP registry has a single-platform image. @param repository including the registry host */
+/**
+ * Whether an unauthenticated, plain-HTTP registry has a single-platform image.
+ * @param repository including the registry host
+ */
 export function hasManifest(repository: string, digest: string, transport: TransportOptions): Promise<boolean> {
   const [host, ...path] = repository.split("/");
   const accept = "application/vnd.docker.distribution.manifest.v2+json, application/vnd.oci.image.manifest.v1+json";

@@ -1,4 +1,7 @@
-/** Where the secrets of contracts/secrets.ts are kept: Vault if the environment has one, else Nomad Variables. */
+/**
+ * The interface of the store for the secrets in contracts/secrets.ts: Vault if the environment has one, else Nomad
+ * Variables.
+ */
 import { ProblemError } from "../../contracts/problem";
 import { secretVariable } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";

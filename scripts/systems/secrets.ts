@@ -18,7 +18,8 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   const [name, location, token] = [secretStoreName(env), secretLocation(env, path), secretTokenVariable(env)];
   const otherwise = `or export ${field} from your own copy`;
   const store = openIfCredentialsSet(() => connection.secrets(`read ${location}`));
-  // A token is set, so another credential is missing, such as the CA. Call again to throw the specific error.
+  // The token is set, so the store failed to open for lack of another credential, such as the CA. Open it again to
+  // throw that specific error.
   if (!store && variables[token]?.trim()) connection.secrets(`read ${location}`);
   if (!store)
     throw new MissingCredential(

@@ -1,4 +1,7 @@
-/** Turns client errors into outcomes: an unreachable service fails, and a check that cannot run is inconclusive. */
+/**
+ * Converts client errors into check results: "failed" if the service is unreachable, and "inconclusive" if the check
+ * cannot run.
+ */
 import { ZodError } from "zod";
 import { UnexpectedResponse, Unreachable } from "./http";
 import { fail, inconclusive, type Outcome } from "../command/outcome";
@@ -81,7 +84,7 @@ function explainError(service: CheckedService, error: unknown): Outcome {
   }
 }
 
-/** Without internet access, this machine cannot tell whether the service works. */
+/** Returns an inconclusive result for a public service that this machine cannot check without internet access. */
 function explainNoEgress({ checkCommand }: CheckedService, error: Unreachable): Outcome {
   return inconclusive(error.message, `Give this machine internet access, then: ${checkCommand}`);
 }

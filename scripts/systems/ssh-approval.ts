@@ -1,4 +1,7 @@
-/** Tailscale SSH in check mode holds a login until the operator has opened a URL, which it sends as a banner. */
+/**
+ * Detects and shows the approval URL of Tailscale SSH's check mode, which blocks a login until the operator opens that
+ * URL. The URL arrives as an SSH banner.
+ */
 import { showNotice } from "../command/notices";
 
 /** How to show the approval URL, and whether an operator is present to open it. */

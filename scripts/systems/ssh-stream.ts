@@ -18,7 +18,7 @@ import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
 
 /** Characters of stderr that are kept. */
 const MAX_ERROR_LENGTH = 4_000;
-/** How long a receiver that closed its input may still write to stderr. */
+/** Time that the receiving command gets to print its error after it has closed its input. */
 const STDERR_GRACE_MS = 5_000;
 
 export interface StreamEndpoints {
@@ -60,7 +60,8 @@ export async function streamBetweenNodes(
     await writeFile(knownHosts, `${from.name} ${from.hostKey}\n${to.name} ${to.hostKey}\n`, { mode: 0o600 });
     const options = variables ? { env: { ...variables } } : {};
     const sender = spawn(program, sshArguments(from, knownHosts), { stdio: ["pipe", "pipe", "pipe"], ...options });
-    // tar exits at the archive's end marker. Reading on to EOF lets the sender finish, and report its own status.
+    // tar exits at the archive's end marker, so discard the rest of the stream with cat. This lets the sender finish
+    // and report its own exit status.
     const receiver = spawn(program, sshArguments(to, knownHosts, wrapWithSudo(`( ${command} ) && cat >/dev/null`)), {
       stdio: ["pipe", "ignore", "pipe"],
       ...options,

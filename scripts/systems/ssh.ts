@@ -13,7 +13,7 @@ import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
 
-/** A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
+/** SSH connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
 /** Number of trailing characters of ssh's standard error to keep. */
 const MAX_ERROR_LENGTH = 2_000;
@@ -80,8 +80,8 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
   refuseExampleHost(target.host);
   const type = target.hostKey.split(" ")[0];
   const settings: Readonly<Record<string, string>> = {
-    // Older OpenSSH releases lack some of these options. This setting replaces the operator's own list, so it must
-    // match everything.
+    // Ignore unknown options, since older OpenSSH releases lack some of these. Use "*", because this setting replaces
+    // the operator's own IgnoreUnknown list.
     IgnoreUnknown: "*",
     BatchMode: "yes",
     // Override an operator's configuration that starts tmux at login or only opens tunnels, so that the command runs.
@@ -107,7 +107,7 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
     PermitLocalCommand: "no",
     ServerAliveInterval: "5",
     ServerAliveCountMax: "2",
-    // A lower level hides banners, and with them the URL of a Tailscale SSH check.
+    // A quieter log level would hide SSH banners, which carry Tailscale's approval URL.
     LogLevel: "INFO",
     ...(target.identityFile === undefined ? {} : { IdentityFile: target.identityFile, IdentitiesOnly: "yes" }),
   };
@@ -205,7 +205,8 @@ function run(
 }
 
 /**
- * Has the operator approve pending Tailscale SSH checks before Terraform logs in, whose SSH client cannot show their URL.
+ * Has the operator approve pending Tailscale SSH checks before Terraform logs in, because Terraform's SSH client cannot
+ * show the approval URL.
  * @throws SshFailure only for a check that was not approved; Terraform reports any other problem
  */
 export async function approveSshChecks(targets: readonly SshTarget[], options: RunScriptOptions = {}): Promise<void> {

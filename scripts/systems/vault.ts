@@ -74,7 +74,10 @@ export interface VaultSecret {
   readonly otherFields?: Readonly<Record<string, unknown>>;
   /** The secret's version, for check-and-set writes. */
   readonly version: number;
-  /** The latest version is deleted: nothing can be read, and version numbers continue from it. */
+  /**
+   * True if the secret's latest version is deleted. It has no readable fields, but the next write continues its version
+   * numbering.
+   */
   readonly deleted?: boolean;
   /** The deleted version was also destroyed, so it cannot be undeleted. */
   readonly destroyed?: boolean;
@@ -168,7 +171,7 @@ export class VaultClient {
     if (!mount) throw new Error(`${this.address} has no mount that contains ${fullPath}, or the token may not read it`);
     if (mount.options.version === "2")
       return (await this.readSecret(mount.path, fullPath.slice(mount.path.length + 1)))?.fields;
-    // Reading another engine's path may create a credential.
+    // Refuse any mount other than KV: reading from another secrets engine may generate a credential.
     if (mount.type !== "kv" && mount.type !== "generic")
       throw new Error(`the mount ${mount.path} of ${this.address} has type ${mount.type}, not kv`);
     const response = await this.send(`/v1/${fullPath}`);

@@ -19,7 +19,7 @@ export const VULTR_CURL_HINTS = {
 
 /** Vultr's maximum page size. */
 const PAGE_SIZE = 500;
-/** Far above Vultr's page count; guards against an endless cursor. */
+/** Page limit that guards against endless pagination. Far above the number of pages that Vultr returns. */
 const MAX_PAGES = 20;
 
 const linksSchema = z.object({ meta: z.object({ links: z.object({ next: z.string() }).optional() }).optional() });

@@ -46,7 +46,7 @@ const CONVEX_DOUBLE = {
   startsWithinMs: 30_000,
 } as const;
 
-/** Returns the test double's address and admin key, in the form that the CLI's commands use. */
+/** Returns the Convex test double's address and admin key, in the form that gvfx commands use. */
 function convexDoubleAccess(): ConvexAccess {
   const key = computeAdminKey(CONVEX_DOUBLE.instance, parseInstanceSecret(CONVEX_DOUBLE.secret));
   return {
@@ -123,7 +123,7 @@ async function runOperationAsChild(work: string, path: string): Promise<void> {
   process.stdout.write(JSON.stringify(measured));
 }
 
-/** Runs one operation in a child process, so that its peak memory is measured in isolation. */
+/** Measures one benchmark operation in a child process, so that its peak memory is isolated from other operations. */
 function operationMeasurement(work: string, path: string): Measurement {
   const { status, stdout, stderr } = spawnSync(
     process.execPath,

@@ -20,14 +20,15 @@ import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 /** Target for the lease program's steady-state CPU and memory use. */
 const GOAL = { cpuPercent: 1, rssMiB: 64 };
 /**
- * Time for a runtime to compile its code and for its heap to settle. After 30 s it uses a third less than at startup.
+ * Warm-up time before measuring, in which the JavaScript runtime compiles the code and its heap settles. Resource use
+ * is a third lower after 30 s than at startup.
  */
 const WARM_UP_MS = 20_000;
 const READY_TIMEOUT_MS = 30_000;
 const BUNDLE = bundleFile(fileURLToPath(new URL("../../..", import.meta.url)), "worker-lease");
 const TOKEN = "5b1a4a3f-6c0f-4d6c-9b37-1f3f5e0d7a11";
 const KEYS = { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" };
-/** The lease timings of production. */
+/** The worker lease's timings, as configured in production. */
 const TIMING = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,

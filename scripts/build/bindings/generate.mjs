@@ -49,8 +49,8 @@ const INHERITED_ALIAS = /\bpublic (?=[gs]et alias\()/g;
  * it.
  */
 function loadGenerator() {
-  // The library runs `terraform version` as it loads, for a log line. Generation needs no terraform,
-  // so a broken CLI configuration must not print warnings here.
+  // The generator library runs `terraform version` on load, only for a log line. Generation does not need Terraform, so
+  // a broken Terraform CLI configuration must not print warnings here.
   const cliConfig = process.env.TF_CLI_CONFIG_FILE;
   delete process.env.TF_CLI_CONFIG_FILE;
   try {

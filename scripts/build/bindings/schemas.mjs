@@ -17,7 +17,7 @@ export function extractSchemas(providers, env) {
     const all = full.provider_schemas[providerAddress(provider)];
     const text = toSortedJson({
       format_version: full.format_version,
-      // cdktf writes this version into every binding, and would otherwise write "undefined".
+      // cdktf writes the provider version into every binding, and writes "undefined" if this field is missing.
       provider_versions: { [providerAddress(provider)]: provider.version },
       provider_schemas: { [providerAddress(provider)]: trimSchema(provider, all) },
     });

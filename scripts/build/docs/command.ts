@@ -18,7 +18,7 @@ import { WORKER_PAGE, workerPage } from "./worker";
 import { renderIncidentRunbooks, type Page } from "../runbooks/pages";
 import type { Environment } from "../../../environments/schema";
 
-/** Generates the pages of a higher layer of scripts/, which build/ may not import. */
+/** Generates docs pages for a higher layer of scripts/. It is injected because build/ may not import that layer. */
 export type PageSource = (env: Environment) => Page[];
 
 const productionExample = () => parseEnvironment("production", production);

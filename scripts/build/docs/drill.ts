@@ -30,7 +30,10 @@ export function renderDrillPage(page: string, record: DrillRecord | undefined): 
   );
 }
 
-/** Copies each row's measurement from the previous docs/design/worker.md into the row with the same id. */
+/**
+ * Copies the drill measurements from the previous docs/design/worker.md into the regenerated page, matching table rows
+ * by id.
+ */
 export function keepMeasurements(page: string, previous: string): string {
   const rows = previous.matchAll(/^\| `([\w-]+)`.*\| ([^|]+ samples?\)) \|/gm);
   const measured = new Map([...rows].map(([, id, cell]) => [id, cell]));

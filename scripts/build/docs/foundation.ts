@@ -157,12 +157,15 @@ export function listStackAddresses(stack: StackJson): string[] {
   ].sort();
 }
 
-/** Address prefixes with their rows. Sorted longest first, so that the most specific prefix matches. */
+/**
+ * Terraform address prefixes, each with its row of the component table. Sorted longest first, so that the most specific
+ * prefix matches.
+ */
 const ROWS_BY_PREFIX = FOUNDATION_ROWS.flatMap((row) => row.addresses.map((prefix) => ({ row, prefix }))).sort(
   (a, b) => b.prefix.length - a.prefix.length,
 );
 
-/** Returns the addresses whose longest matching prefix belongs to `row`. */
+/** Returns the Terraform addresses that belong to a row of the component table, by longest matching prefix. */
 export function rowAddresses(row: ComponentRow, all: readonly string[]): string[] {
   return all.filter((address) => ROWS_BY_PREFIX.find(({ prefix }) => address.startsWith(prefix))?.row === row);
 }

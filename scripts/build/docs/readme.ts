@@ -12,7 +12,9 @@ export function readmePage(): string {
   return replaceMarkedTables(readFileSync(README, "utf8"), { figures }, README);
 }
 
-/** Copies each table row that has a bold label, and links it to its section. */
+/**
+ * Renders the README's headline figures: each table row of measured.md that has a bold label, linked to its section.
+ */
 export function renderHeadlineFigures(measurements: string): string {
   const rows = measurements.split(/^## /m).flatMap((section) => {
     const anchor = section.split(/\r?\n/)[0].toLowerCase().replaceAll(" ", "-");

@@ -42,8 +42,8 @@ interface Field {
   readonly fallback?: unknown;
   readonly optional?: boolean;
   /**
-   * True if the field has no comment itself and may use its parent's `<key>` template. No example is shown then,
-   * because it would not fit that text.
+   * True if the field has no doc comment, and may be described by its parent's comment with `<key>` replaced. The
+   * field's example is then omitted, because it would not fit that generic text.
    */
   readonly templated?: boolean;
 }
@@ -57,8 +57,8 @@ const zodDefinition = (schema: z.ZodType): ZodDefinition => schema._zod.def as u
 const parentPath = (path: string): string => path.replace(/\.?[^.]*$/, "");
 
 /**
- * Returns a row for every field, in schema order. An object that repeats an earlier one gets a single row that refers
- * to it.
+ * Returns a table row for every field of the environment schema, in order. An object that repeats an earlier one gets a
+ * single row that refers to the earlier one.
  */
 export function environmentRows(comments: SchemaComments): FieldRow[] {
   const listed = new Map<z.ZodType | string, string>();
@@ -80,7 +80,8 @@ export function environmentRows(comments: SchemaComments): FieldRow[] {
     const { schema, path, comment, fallback, optional } = field;
     const complete = schema.safeParse(fallback).success;
     const row = buildFieldRow({ ...field, fallback: complete && !optional ? fallback : undefined }, "object");
-    // Siblings with the same fields differ only in their defaults, which one row can show if they are complete.
+    // Sibling objects with the same fields differ only in their defaults, so one table row can describe a sibling whose
+    // defaults are complete.
     const key = complete ? `${parentPath(path)} ${membersKey(Object.keys(zodDefinition(schema).shape!))}` : schema;
     const first = listed.get(key);
     if (first !== undefined) return [{ ...row, notes: [`Same fields as \`${first}\`.`] }];

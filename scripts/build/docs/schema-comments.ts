@@ -21,8 +21,8 @@ export function membersKey(names: readonly string[]): string {
 const SPREAD = "...";
 
 /**
- * Returns the field comments of the object with exactly these fields, or else of an object whose spread could supply
- * the missing ones.
+ * Returns the doc comments of the schema object that has exactly the given fields. Falls back to an object whose spread
+ * (`...`) could supply the fields that it lacks.
  */
 export function findFieldComments(
   comments: SchemaComments,

@@ -19,7 +19,7 @@ export const DRILL_REPORT = "docs/drill.json";
 const marginSchema = z.object({
   /** The longest duration among the samples. */
   measuredMs: z.number().nonnegative(),
-  /** The limit that the measurement must not exceed, in milliseconds or as a description. */
+  /** The upper limit for the measured duration: a number of milliseconds, or a text that describes the limit. */
   of: z.union([z.number().nonnegative(), z.string()]),
   samples: z.number().int().positive(),
 });
@@ -38,8 +38,8 @@ export function readDrillMargins(file = DRILL_REPORT): Margins {
 }
 
 /**
- * The intervals that the drill measures for the timing inequalities: start event, end event, and the limit that
- * applies.
+ * The intervals that the singleton drill measures to verify the worker lease's timing constraints, each as start event,
+ * end event and limit.
  */
 const MEASURED_INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, string, string]>> = {
   "dead-after": ["the last successful renewal is sent", "all processes are confirmed dead", "`lease.deadAfter`"],

@@ -1,4 +1,4 @@
-/** The programs and assets that job files read with file(). */
+/** Builds the HCL `file()` expressions with which job files load bundled programs and dashboard assets. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/runtime-bundle.cjs";
@@ -7,10 +7,16 @@ import { SOURCE_ROOT } from "../../../environments/source-root";
 import type { FileReferences } from "./job";
 import { quote } from "./syntax";
 
-/** Nomad resolves a path from its working directory, not from the job file. */
+/**
+ * Returns an HCL `file()` call. The path is relative to the working directory, because Nomad resolves it from there and
+ * not from the job file.
+ */
 const fileCall = (path: string): string => `file(${quote(relative(process.cwd(), path))})`;
 
-/** @param out receives the bundles if the platform's own folder is read-only */
+/**
+ * Maps the text of each bundled program and dashboard asset to the HCL expression that loads it.
+ * @param out the folder to write the bundles to if the platform's own folder is read-only
+ */
 export function collectFileReferences(out: string): FileReferences {
   const references = new Map(Object.values(chartLibraryFiles()).map(referenceAsset));
   for (const name of Object.keys(BUNDLES) as BundleName[]) {
@@ -22,7 +28,10 @@ export function collectFileReferences(out: string): FileReferences {
   return references;
 }
 
-/** The metrics job escapes template delimiters in an asset, and ends it with one newline. */
+/**
+ * Returns an asset's text as the metrics job embeds it (template delimiters escaped, one trailing newline), and the HCL
+ * expression that produces the same text from the file.
+ */
 function referenceAsset(path: string): [text: string, expression: string] {
   const source = readFileSync(path, "utf8");
   const trimmed = `${source.trim()}\n`;

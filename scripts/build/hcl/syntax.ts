@@ -7,7 +7,7 @@ const WIDTH = 100;
 const INDENT = "  ";
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", '"': '\\"', "\\": "\\\\" };
 
-/** HCL does not strip indentation from the blank lines of a heredoc, so blank lines get none. */
+/** Indents a line unless it is blank, because HCL does not strip indentation from the blank lines of a heredoc. */
 const indent = (line: string): string => (line.trim() === "" ? line : INDENT + line);
 
 /** Formats a block's body: single-line attributes first, aligned, then the other items, separated by blank lines. */
@@ -68,7 +68,8 @@ export function quote(text: string): string {
 export function formatText(text: string): string {
   const lines = escapeInterpolation(text).split("\n");
   const endsWithNewline = lines.pop() === "";
-  // HCL strips the indentation that all lines share, and with it a combining character that follows.
+  // An indented heredoc can alter the text: HCL strips the indentation that all lines share, including any combining
+  // character directly after it.
   const keepsIndentation = lines.some((line) => /^\S/.test(line)) && !/^[\p{M}\p{Emoji_Modifier}]/mu.test(text);
   const isPrintable = !/(?![ \t\n])[\p{C}\p{Z}]/u.test(text);
   if (!endsWithNewline || !keepsIndentation || !isPrintable) return quote(text);

@@ -18,9 +18,9 @@ export interface Runbook {
   /** The page's file name, without folder or extension. */
   readonly name: string;
   readonly title: string;
-  /** What the operator sees, and what keeps working. */
+  /** The section that describes what the operator sees during the incident, and what keeps working. */
   readonly symptom: Section;
-  /** How to confirm that this page applies. */
+  /** The section that tells the operator how to confirm that this runbook applies. */
   readonly check: Section;
   readonly action: Section;
   readonly verification: Section;

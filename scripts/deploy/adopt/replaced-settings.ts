@@ -52,7 +52,7 @@ export function formatReplacedSetting({ path, from, to, reason }: ReplacedSettin
 }
 
 function readPlatformSettings(env: Environment, name: string): Map<string, string> {
-  // The cast omits the SSH settings, which the agent's configuration does not use.
+  // The type cast lets the nodes omit their SSH settings, which the Nomad agent's configuration does not use.
   const nodes = [
     ...env.nodes.map((spec) => ({ role: "app", name: spec.name, address: spec.tailnetAddress, spec })),
     { role: "witness", name: env.witness.name, address: env.witness.tailnetAddress },

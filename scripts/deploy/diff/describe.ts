@@ -86,7 +86,10 @@ function describeChange(change: PlannedChange, path: string): DescribedChange {
 /** Matches resource types that exist only in the Terraform state, and so are lost when they are removed from it. */
 const STATE_ONLY_RESOURCE_TYPE = /^(tls|random)_/;
 
-/** Returns the loss if the change destroys a resource that the guardrails protect, otherwise undefined. */
+/**
+ * Describes what would be lost if the change destroys a resource that the guardrails protect. Returns undefined for any
+ * other change.
+ */
 function describeProtectedLoss({ type, action, before, address }: PlannedChange, path: string): string | undefined {
   const isDestroyed =
     action === "destroy" || action === "replace" || (action === "forget" && STATE_ONLY_RESOURCE_TYPE.test(type));

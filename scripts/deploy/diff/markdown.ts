@@ -6,7 +6,7 @@ import { pluralize } from "../../command/format";
  * workflow adds.
  */
 export const MAX_COMMENT_LENGTH = 65_000;
-/** Longer lines are truncated as unreadable. They occur when an error quotes an entire jobspec. */
+/** Length at which a line is truncated to stay readable. Longer lines occur when an error quotes an entire jobspec. */
 const MAX_LINE_LENGTH = 1_000;
 
 export function countCodePoints(text: string): number {

@@ -60,8 +60,8 @@ const planSchema = z.object({
 });
 
 /**
- * Every plan has at least one of these keys. A state, which `terraform show -json` prints when no plan file is given,
- * has none.
+ * Keys that distinguish a plan from a state: every plan has at least one. `terraform show -json` prints the state when
+ * no plan file is given.
  */
 const PLAN_ONLY_KEYS = ["planned_values", "resource_changes", "output_changes"] as const;
 
@@ -215,7 +215,8 @@ function toPlannedChange(
     deposed: deposed !== undefined,
     before,
     after,
-    // Omit the path steps below a sensitive attribute: they can contain its value, as a set's elements do.
+    // Report only the name of a sensitive attribute, without the path below it: a path into a set contains the
+    // element's value.
     replacedBy: (change.replace_paths ?? []).map(([attribute, ...steps]) =>
       [attribute, ...(sensitive(String(attribute)) ? [] : steps.filter((step) => typeof step !== "object"))].join("."),
     ),

@@ -7,7 +7,7 @@ import { isRecord } from "../../command/json";
 import { pluralize } from "../../command/format";
 import { withoutSecrets } from "./secrets";
 
-/** Longer values are truncated, to keep the pull request comment readable. */
+/** Length at which a displayed value is truncated, to keep the pull request comment readable. */
 const MAX_VALUE_LENGTH = 80;
 /** Number of hex digits in an abbreviated image digest. */
 const SHORT_DIGEST_LENGTH = 12;

@@ -169,8 +169,8 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
       async run() {
         const changed = await writeCaFile(env, terraform);
         connection = (await connectWithManagementToken()) ?? connection;
-        // An exported NOMAD_TOKEN predates foundation. Once it is unset, each stack reads its token from foundation's
-        // state.
+        // An exported NOMAD_TOKEN is older than the tokens that foundation created. Unset it, so that each stack reads
+        // its token from foundation's state.
         if (env.backend.kind === "local") delete process.env.NOMAD_TOKEN;
         else
           write(

@@ -21,7 +21,8 @@ export async function collectSecrets(
   input: SecretInput,
 ): Promise<SecretInput> {
   const state = computeSecretsState(env, stored);
-  // If the dotenv file misspells a secret that would otherwise be generated, throw now rather than after foundation.
+  // Validate the input now, so that a misspelled secret in the dotenv file fails before foundation is deployed, even if
+  // that secret could be generated.
   for (const one of state.secrets) if (one.state === "missing") await createSecretReader(input)(one.secret, false);
   const required = missingSecretsByJob(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
   const wanted = new Set(

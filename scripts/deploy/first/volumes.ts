@@ -55,8 +55,8 @@ const PERMIT_VALIDITY = Duration.hours(6);
 const VOLUME_STATES = ["data", "permitted", "empty"];
 
 /**
- * Writes a permit file that lets each empty volume be initialized. Safe to repeat: the record in Consul is written
- * after the permits, and before any job can consume them.
+ * Writes a permit file that lets each empty volume be initialized. Safe to repeat: the first boot is recorded in Consul
+ * only after the permit files are written, and before any job can consume them.
  * @param options.resumed true if an earlier first deploy stopped before the platform was healthy
  * @returns a message for the operator
  * @throws ProblemError if a volume is empty although the platform has run before
@@ -78,12 +78,14 @@ export async function permitFirstBoot(
   const consul = systems.consul();
   const recorded = await consul.read(key);
   const blank = [...inState("permitted"), ...empty];
-  // A volume that still has its permit belongs to a first boot that was interrupted.
+  // Look for evidence that the platform has run before, which would mean lost data. A volume that still has its permit
+  // file does not count as empty: its first boot was interrupted.
   const evidence =
     (empty.length > 0 && recorded && `Consul's key ${key} records a first boot (${recorded.value})`) ||
     (empty.length > 0 && withData.length > 0 && `${withData[0]} has data`) ||
     (await findCutoverKey(env, systems)) ||
-    // A resumed deploy registers the later jobs even if those with volumes have never started.
+    // If a resumed deploy finds a permit file on every blank volume, a deployed stateless job is no evidence: it is
+    // registered even if the stateful jobs never started.
     ((empty.length > 0 || !resumed) && (await findDeployedStatelessJob(systems)));
   if (evidence) throw lostVolumeError(env, blank, evidence);
   const writePermit = (folder: string): string =>

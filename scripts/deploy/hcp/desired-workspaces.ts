@@ -77,8 +77,8 @@ export function desiredWorkspaces(
 }
 
 /**
- * Lists the credentials that a stack's providers read from a run's environment. Each workspace has its own, so a run of
- * app lacks foundation's privileges.
+ * Lists the credentials that a stack's providers read from environment variables in an HCP Terraform run. Each
+ * workspace gets only its own, so the app stack runs without foundation's privileges.
  */
 function desiredVariables(env: Environment, stack: StackId): DesiredVariable[] {
   const one = (key: string, purpose: string): DesiredVariable => ({

@@ -118,7 +118,7 @@ function compareStates(
   workspace: string,
   init: string,
 ): string | undefined {
-  // Compare content first, because Terraform's own state migration starts a new lineage.
+  // Compare content before lineage, because Terraform's own state migration gives the same content a new lineage.
   if (current && hasSameContent(state, current)) return `workspace ${workspace} already has this state`;
   if (current?.lineage !== state.lineage || current.serial === state.serial)
     throw new UserError(

@@ -47,8 +47,8 @@ export async function pushImage(
     throw new Error(
       `${reference} is not in the local Docker daemon; build it first: gvfx images build --source <checkout>`,
     );
-  // Check the platform before the push, after which the tag cannot be reused. The containerd image store may report no
-  // platform, so the registry is checked too.
+  // Check the image's CPU platform before pushing, because a pushed tag cannot be reused. Docker's containerd image
+  // store may report no platform, so the registry is checked too.
   const local = (
     await engine.call(["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", reference])
   ).output.trim();

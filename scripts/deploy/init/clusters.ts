@@ -61,7 +61,8 @@ export function consulSection(
   const domain = common("domain", ({ DebugConfig }) => DebugConfig.DNSDomain.replace(/\.$/, ""));
   common("servers", ({ peers }) => peers.toSorted().join(" "));
   const existingAgents = nodes.filter(({ consul, device }) => consul && !servers.includes(device.address));
-  // Agents on the nodes must serve plain HTTP anyway. TLS matters for an agent that foundation installs, and for other servers.
+  // Existing Consul agents on the nodes must serve plain HTTP, so TLS is needed only if foundation installs an agent or
+  // the Consul servers run on other machines.
   const selfContained = nodes.every(({ consul }) => consul) && nodes.some(({ consul }) => consul?.Config.Server);
   const server = agents.find(({ Config }) => Config.Server)?.DebugConfig;
   const tls = !selfContained && server !== undefined && server.HTTPSPort > 0;

@@ -26,7 +26,7 @@ export const sshKeyscan: KeyScan = async ({ host, port }) => {
 };
 
 /**
- * Returns the address with the host key that Terraform will verify.
+ * Fetches the SSH host key that Terraform will verify, and returns it with the address as an SSH target.
  * @throws UserError if the machine offers no supported key
  */
 export async function readHostKey(scan: KeyScan, address: SshAddress): Promise<SshTarget> {

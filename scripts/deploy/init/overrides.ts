@@ -27,7 +27,8 @@ export function parseOverride(text: string, earlier: readonly Override[] = []): 
   const json = parseJson(written);
   if (json === undefined && /^[[{]/.test(written))
     throw new InvalidArgumentError(`the value is not valid JSON; quote it for the shell: --set '${field}=["a","b"]'.`);
-  // Keep as text the app's settings, which are always strings, and a checksum that happens to parse as a number.
+  // Do not parse two kinds of value as JSON: `tuning` settings, which are always strings, and text that parsing as a
+  // number would alter, such as a checksum.
   const isText = (path[0] === "tuning" && path.length === 3) || (typeof json === "number" && `${json}` !== written);
   const value = json === undefined || (isText && typeof json !== "string") ? written : json;
   return [...earlier, { path, value: json === null ? undefined : value }];

@@ -59,7 +59,7 @@ const statusSchema = z.object({
 });
 
 export function tailscaleCli(variables: Variables, programs: readonly string[] = TAILSCALE_CLI_PATHS): TailscaleCli {
-  // Without TAILSCALE_BE_CLI the macOS app may open its window instead.
+  // Without TAILSCALE_BE_CLI, the macOS app may open its window instead of acting as the CLI.
   const env = { ...variables, TAILSCALE_BE_CLI: "1" };
   const attempt = (program: string, args: readonly string[]): Promise<string | undefined> =>
     new Promise((resolve, reject) => {

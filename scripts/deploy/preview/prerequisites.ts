@@ -31,7 +31,7 @@ export interface PrerequisiteReport {
 export const MIN_TERRAFORM_VERSION = [1, 11] as const;
 
 /**
- * A program that does not respond within this time is reported as missing, because the operator is waiting for the
+ * Time after which an unresponsive program is reported as missing. Short, because the operator is waiting for the
  * preview.
  */
 const PROGRAM_TIMEOUT_MS = 1_500;

@@ -5,7 +5,7 @@ import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
 import { request } from "../http";
 
-/** Short, because HAProxy serves the trading state itself, without calling a backend. */
+/** Timeout for reading a gateway's trading state. Short, because HAProxy responds itself, without calling a backend. */
 const TIMEOUT = Duration.seconds(2);
 
 const stateSchema = z.object({ trading: z.enum(["halted", "open"]), inFlight: z.number() });

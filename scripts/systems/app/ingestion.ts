@@ -15,7 +15,10 @@ import { parseJson } from "../../command/json";
 import type { Side } from "../sides";
 import { requestApp } from "./request";
 
-/** Longer than the gateway's timeout (LONGEST_CALL), so that the gateway's error response is received. */
+/**
+ * Timeout of an ingestion request. It exceeds the gateway's timeout (LONGEST_CALL), so that the gateway's error
+ * response is received.
+ */
 const RESPONSE_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(30));
 /** Connection failures that occur before the request is sent. */
 const FAILURES_BEFORE_SEND = ["refused", "unrouted", "name", "untrusted", "not-tls", "client-certificate"];
@@ -52,8 +55,8 @@ const summarySchema = z.array(z.looseObject({ pair: z.string() }));
 /**
  * Creates a client for the app's ingestion endpoint.
  * @param token the app's API_TOKEN; an app without one accepts every request
- * @param side the side that a gateway at `address` should route to.
- * @default the side that has the traffic
+ * @param side the deployment (legacy or Nomad) that a gateway at `address` should route to.
+ * @default the one that currently serves user traffic
  */
 export function createIngestionClient(address: string, token: string | undefined, side?: Side): IngestionClient {
   return {

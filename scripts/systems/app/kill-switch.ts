@@ -22,8 +22,9 @@ import { agentConfigSchema } from "./trading";
 
 export interface KillSwitchReading extends KillSwitch {
   /**
-   * Age in seconds of each live order without an outcome. The app stores a trade as "placed" before its last check of the
-   * switch, and changes that once the exchange has responded. So every order that passed the switch is included.
+   * Age in seconds of each live order that the exchange has not answered yet. Includes every order that passed the kill
+   * switch, because the app stores a trade as "placed" before its last check of the switch, and updates that status
+   * only after the exchange responds.
    */
   readonly pendingAges: readonly number[];
 }
@@ -53,7 +54,10 @@ export class AgentConfigMissing extends Error {}
  * was left by an API that crashed.
  */
 const ORDER_LIFETIME = Duration.minutes(5);
-/** The response timeout exceeds the 4 s that the app may take to read its configuration. */
+/**
+ * Timeouts of kill switch requests. The response timeout exceeds the 4 s that the app may take to read its
+ * configuration.
+ */
 const TIMEOUTS = { connectTimeout: Duration.seconds(3), responseTimeout: Duration.seconds(6) };
 
 const tradesSchema = z.object({ data: z.array(z.object({ created_at: z.string() })) });
@@ -81,8 +85,8 @@ export function createApiKillSwitchClient(
       if (side && response.headers[SIDE_HEADER] !== side) throw new Error(`${address} does not lead to ${side}'s API`);
       return result;
     };
-    // Read the agent configuration, whose fallback has a recognizable ID. The kill switch's GET route returns "off"
-    // when the database fails.
+    // Read the kill switch from the trading agent's configuration, where a database failure shows as a recognizable
+    // fallback ID. The kill switch's own GET route would report that failure as "off".
     const read = async (): Promise<KillSwitch> => {
       const config = agentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
       if (config.id === FALLBACK_CONFIG_ID) throw new Error(`the API at ${address} cannot read its database`);
@@ -94,7 +98,8 @@ export function createApiKillSwitchClient(
     if (action.kind === "clear" && parseSwitchReason(before.reason)) await send(KILL_SWITCH_PATH, { enabled: false });
     const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
     const ages = data.map(({ created_at }) => (Date.now() - Date.parse(created_at)) / 1_000 || 0);
-    // Read the switch last to detect a database failure, which also yields an empty list of trades.
+    // Read the kill switch after the trades: a database failure yields an empty trade list, and only this read detects
+    // it.
     const after = await read();
     return { ...after, pendingAges: ages.filter((age) => age < ORDER_LIFETIME.seconds) };
   };

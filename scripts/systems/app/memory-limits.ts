@@ -24,7 +24,7 @@ export interface MemoryLimit {
 
 export interface MemoryPlan {
   readonly limits: readonly MemoryLimit[];
-  /** Nodes that cannot provide the needed limits, with the total memory that would. */
+  /** App nodes with too little memory for the required limits, each with the total memory that it would need. */
   readonly smallNodes: readonly { readonly name: string; readonly totalMib: number; readonly neededMib: number }[];
 }
 

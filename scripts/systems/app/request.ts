@@ -9,9 +9,12 @@ export const FRONTEND_PROXY_PREFIX = "/api/backend";
 interface AppRequest extends Omit<RequestOptions, "body"> {
   /** The app's API_TOKEN, sent as a Bearer token. @default none */
   readonly token?: string;
-  /** Makes the gateway route a read or a backfill to this side. @default the side that has the traffic */
+  /**
+   * Makes the gateway route a read or a backfill to this deployment (legacy or Nomad).
+   * @default the one that currently serves user traffic
+   */
   readonly side?: Side;
-  /** Sent as JSON in a POST. */
+  /** The request body, sent as JSON with the POST method. */
   readonly body?: object;
 }
 

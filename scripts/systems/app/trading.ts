@@ -9,7 +9,9 @@ import { parseJson } from "../../command/json";
 
 import { requestApp } from "./request";
 
-/** Well above the 4 s (OPS_READ_TIMEOUT_MS) that the app may take to read its store. */
+/**
+ * Timeout of legacy API requests, well above the 4 s (OPS_READ_TIMEOUT_MS) that the app may take to read its database.
+ */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** The states of a trade whose order may still change at the exchange. */
 const OPEN_TRADE_STATUSES = ["placed", "partial"] as const;

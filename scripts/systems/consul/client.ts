@@ -89,7 +89,10 @@ export class ConsulClient {
     throw new UnexpectedResponse(status, "Consul's ACL system");
   }
 
-  /** Whether a client without a token may read a key. If reading is refused, writing is too, because `write` includes `read`. */
+  /**
+   * Whether a client without a token may read a key. If not, it cannot write the key either, because Consul's `write`
+   * permission includes `read`.
+   */
   async anonymousMayRead(key: string): Promise<boolean> {
     const { status } = await this.get(`/v1/kv/${key}`, { anonymous: true });
     if (status === 403) return false;
@@ -109,7 +112,10 @@ export class ConsulClient {
     };
   }
 
-  /** Checks a permission as Consul's UI does; undefined when the server does not support that. */
+  /**
+   * Checks whether the token has a permission, through the endpoint that Consul's UI uses; undefined if the server does
+   * not support it.
+   */
   async isAuthorized(resource: string, access: string, segment = ""): Promise<boolean | undefined> {
     const response = await this.send("POST", "/v1/internal/acl/authorize", [
       { Resource: resource, Access: access, Segment: segment },

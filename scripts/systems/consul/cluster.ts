@@ -1,4 +1,7 @@
-/** Consul's keys, sessions and catalog through any of several servers, with consistent reads and check-and-set writes. */
+/**
+ * Client for Consul's keys, sessions and catalog. Fails over between servers, and uses consistent reads and
+ * check-and-set writes.
+ */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { requestWithFailover, requireJson, requireOk, type HttpResponse, type TransportOptions } from "../http";
@@ -9,12 +12,17 @@ export interface ConsulEntry {
   readonly index: number;
 }
 
-/** An election takes a few seconds, and a request to a server without leader is held for up to 7 s (Consul's rpc_hold_timeout). */
+/**
+ * Response timeout that outlasts a leader election: one takes a few seconds, and a server without a leader holds a
+ * request for up to 7 s (Consul's rpc_hold_timeout).
+ */
 const RESPONSE_TIMEOUT = Duration.seconds(10);
-/** Short, so that an unreachable server fails over quickly. */
+/** Connection timeout. Short, so that the client quickly fails over from an unreachable server. */
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
-/** The token may not read the keys. Consul omits them instead of returning an error. */
+/**
+ * Thrown when Consul omits keys from a response, instead of returning an error, because the token may not read them.
+ */
 export class KeysHidden extends Error {}
 
 /** The token may not read or write a key. */
@@ -89,7 +97,10 @@ export class ConsulCluster {
     requireOk(response, `Consul's transaction on ${operations[0].KV.Key}`);
   }
 
-  /** Like {@link write}, for callers that explain status 403 themselves. @throws UnexpectedResponse */
+  /**
+   * Writes a key with check-and-set like {@link write}, but leaves status 403 for the caller to explain.
+   * @throws UnexpectedResponse
+   */
   async compareAndSet(key: string, value: string, index: number): Promise<boolean> {
     return wasApplied(key, await this.send("PUT", `/v1/kv/${key}?cas=${index}`, value));
   }
@@ -161,7 +172,8 @@ export class ConsulCluster {
       method,
       headers: { "x-consul-token": typeof this.token === "string" ? this.token : this.token() },
       body,
-      // Another server may still reach the leader. Writes are retried too: a check-and-set cannot apply twice.
+      // On a server error, try the next server, which may still reach the leader. This is safe for writes: a
+      // check-and-set cannot apply twice.
       skip: ({ status }) => status >= 500,
     });
   }

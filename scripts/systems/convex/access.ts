@@ -30,7 +30,7 @@ export interface ConvexAccess {
 }
 
 /**
- * Returns the address and admin key accessors for a side's Convex.
+ * Returns the address and admin key accessors for the legacy or the platform's Convex.
  * @throws Error when the lab is not up, or does not publish Convex's port
  */
 export function convexAccess(connection: Connection, side: Side): ConvexAccess {
@@ -48,7 +48,7 @@ export function convexAccess(connection: Connection, side: Side): ConvexAccess {
 }
 
 /**
- * Returns the URL of a side's Convex as reached from the operator's machine.
+ * Returns the URL of the legacy or the platform's Convex, as reached from the operator's machine.
  * @throws Error when a lab does not publish its port
  */
 export function convexAddress({ env, urls }: Connection, side: Side): string {

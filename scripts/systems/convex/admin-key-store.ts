@@ -1,4 +1,4 @@
-/** Derives the Nomad side's Convex admin key from the instance secret, and keeps it in the secret store. */
+/** Derives the admin key of the platform's Convex from its instance secret, and keeps the key in the secret store. */
 import { ProblemError } from "../../../contracts/problem";
 import type { Connection } from "../connection";
 import { SecretDenied, secretLocation, secretStoreName, secretTokenVariable, type SecretStore } from "../secret-store";
@@ -8,7 +8,7 @@ const SECRET_PATH = "data/convex";
 const KEY_PATH = "data/convex-admin";
 const KEY_FIELD = "CONVEX_ADMIN_KEY";
 
-/** Reads and stores the Nomad side's Convex admin key. */
+/** Reads and stores the admin key of the platform's Convex. */
 export interface AdminKeyStore {
   /** Returns the stored key if it matches the current instance secret, otherwise a newly derived key. */
   read(): Promise<{ readonly key: string; readonly stored: boolean; readonly issued: Date | undefined }>;

@@ -8,11 +8,11 @@ import type { ConvexAccess } from "./access";
 import { callFunction, type FunctionKind } from "./functions";
 import { parseJson } from "../../command/json";
 
-/** The backend takes seconds to read a 5 MB page, or to count a table right after it starts. */
+/** Response timeout. Convex takes seconds to read a 5 MB page, or to count a table right after it starts. */
 const RESPONSE_TIMEOUT = Duration.minutes(1);
-/** Long enough to upload one snapshot part over a slow connection. */
+/** Timeout for uploading one snapshot part, long enough for a slow connection. */
 const UPLOAD_PART_TIMEOUT = Duration.minutes(10);
-/** A backend restarts within this time; a longer outage needs an operator. */
+/** How long a query is retried. Convex restarts within this time; a longer outage needs an operator. */
 const QUERY_RETRY_TIMEOUT = Duration.seconds(30);
 const RETRY_INTERVAL = Duration.seconds(1);
 /** HTTP status that Convex returns when a function fails. */

@@ -11,9 +11,9 @@ import { ConvexFailure } from "./api";
 import type { ConvexInstance, ImportStatus } from "./instance";
 import { UploadRecords, uploadSnapshot, type SnapshotFile, type UploadOptions } from "./upload";
 
-/** Short, because an operator watches the progress. */
+/** Delay between import status checks. Short, because an operator watches the progress. */
 const POLL_INTERVAL = Duration.ms(500);
-/** The backend updates its progress message with every batch. */
+/** Minimum interval between logged progress messages, because Convex updates its message with every batch. */
 const LOG_INTERVAL_MS = 5_000;
 /**
  * Consecutive one-minute status timeouts to tolerate. A backend that is indexing gigabytes can be too busy to respond.
@@ -35,8 +35,8 @@ export interface ImportOptions extends Omit<UploadOptions, "records"> {
   /** Delay between import status checks. @default 500 ms */
   readonly pollInterval?: Duration;
   /**
-   * Called before an unconfirmed import begins; throw to refuse it. Not called for a running import, whose target is
-   * already partly replaced.
+   * Called before a pending import is confirmed; throw to refuse replacing the target's data. Not called for an import
+   * that is already running, because that data is already partly replaced.
    */
   readonly mayReplace?: (contents: TargetContents) => void;
 }

@@ -11,7 +11,7 @@ import type { ConvexDocument } from "./values";
  * of rows.
  */
 const TABLE_SUMMARIES_TIMEOUT = Duration.minutes(3);
-/** The backend reads at most 5 MB per page; an oversized page is retried with fewer rows. */
+/** Documents requested per page. Convex reads at most 5 MB per page, so an oversized page is retried with fewer. */
 const PAGE_ROWS = 1_000;
 /** Timeout for each chunk of a stored file, which the backend fetches from its object store. */
 const CHUNK_TIMEOUT = Duration.minutes(1);

@@ -5,10 +5,10 @@ import { Duration } from "../../../contracts/units";
 import { request, requireJson, UnexpectedResponse, Unreachable } from "../http";
 import { callFunction } from "./functions";
 
-/** Even a query that reads the maximum number of rows takes only seconds, so one that exceeds this timeout is hung. */
+/** Query timeout. Even the largest query takes only seconds, so one that exceeds this is hung. */
 const RESPONSE_TIMEOUT = Duration.seconds(60);
 const ATTEMPTS = 3;
-/** A restart of Convex takes a few seconds. */
+/** Delay before a failed query is retried. A restart of Convex takes a few seconds. */
 const RETRY_AFTER = Duration.seconds(2);
 
 const responseSchema = z.discriminatedUnion("status", [

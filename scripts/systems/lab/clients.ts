@@ -7,12 +7,15 @@ import type { LabAccess } from "./credentials";
 import { labMachines, nomadServers, publishedAddress, type Machine } from "./machines";
 import { NomadClient } from "../nomad/client";
 
-/** Short, because the lab is local: a slower server is paused or partitioned, and is reported as such. */
+/**
+ * Response timeout. Short, because the lab is local: a server that takes longer is paused or partitioned, and is
+ * reported as such.
+ */
 const RESPONSE_TIMEOUT = Duration.seconds(6);
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
 export interface LabClients {
-  /** Undefined until foundation is deployed. */
+  /** The Nomad client; undefined until foundation is deployed. */
   readonly nomad: NomadClient | undefined;
   /** A client for each Consul server, by machine name. */
   readonly consul: ReadonlyMap<string, { readonly address: string; readonly client: ConsulClient }>;

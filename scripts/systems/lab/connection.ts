@@ -22,7 +22,10 @@ import { labMachines, publishedAddress } from "./machines";
 import { labProbeHosts } from "./probe-hosts";
 import { writeLabIdentityFile } from "./ssh-login";
 
-/** Everything is local: a slower server is paused or partitioned, so the next one is tried. */
+/**
+ * Response timeout before trying the next server. The lab is local, so a server that takes longer is paused or
+ * partitioned.
+ */
 const RESPONSE_TIMEOUT = Duration.seconds(6);
 const STATE_TIMEOUT = Duration.seconds(3);
 
@@ -54,7 +57,8 @@ export function connectToLab(
         consulClient: undefined,
         vaultToken: vault?.token,
         vaultCa: vault?.caPem,
-        // Lazy and cached: few commands need the key, and reading it blocks the process.
+        // Read the headscale API key on first use and cache it: few commands need it, and reading it blocks the
+        // process.
         get tailscale() {
           if (!env.tailnet.enabled) return undefined;
           controlKey ??= readHeadscaleApiKey();
@@ -65,7 +69,7 @@ export function connectToLab(
     nomad(role) {
       const { nomad } = readLabAccess(env);
       const { stack, output } = NOMAD_TOKEN_OUTPUTS[role];
-      // Use an operator's permissions, so that a missing one shows up in the lab.
+      // Use the same Nomad token as an operator would, so that a missing ACL permission also fails in the lab.
       const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? readStackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
         throw new Error(

@@ -16,9 +16,9 @@ export interface Endpoint {
 
 export interface LabAccess {
   readonly consul: Endpoint;
-  /** Undefined in a lab without Vault. */
+  /** Vault's endpoint; undefined in a lab without Vault. */
   readonly vault: Endpoint | undefined;
-  /** Undefined until foundation is deployed. The token is the management token. */
+  /** Nomad's endpoint with the management token; undefined until foundation is deployed. */
   readonly nomad: Endpoint | undefined;
   /** OpenSSH private key that logs in to every machine of the lab. */
   readonly sshPrivateKey: string;

@@ -116,7 +116,7 @@ export function shellExports(
     .join("\n");
 }
 
-/** The output of `gvfx lab open`. */
+/** Formats the lab's endpoints for `gvfx lab open`. */
 export function formatLabEndpoints(
   env: Environment,
   section: Lab,

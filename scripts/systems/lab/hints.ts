@@ -1,4 +1,4 @@
-/** Suggested commands for a lab. */
+/** The troubleshooting commands that messages suggest to the operator of a lab. */
 import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
 import type { CommandHints } from "../connection";
 

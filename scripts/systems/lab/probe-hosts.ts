@@ -1,4 +1,6 @@
-/** Probe hosts for the lab: each probe runs in the network namespace of a tailnet member. */
+/**
+ * The lab machines from which network access is tested. Each test runs in the network namespace of a tailnet member.
+ */
 import { containerName } from "../../../constructs/lab/names";
 import { EXIT, labMembers } from "../../../constructs/lab/members";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";

@@ -34,7 +34,7 @@ export function formatKnownHosts(endpoints: readonly SshEndpoint[], hostKeys: La
   return endpoints.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
 }
 
-/** Writes key and known hosts, and returns ssh's options for them. */
+/** Writes the lab's SSH private key and known_hosts file, and returns the ssh options that use both files. */
 export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): string[] {
   const folder = resolve(SSH_FOLDER);
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];

@@ -34,7 +34,7 @@ const BYTE_PRESERVING_ENCODING = "latin1";
 export interface HostCommands {
   readonly checkout: string;
   readonly pidFiles: Readonly<Record<WriterProcess, string>>;
-  /** The command that stops each writer; undefined to signal its PID instead. */
+  /** The command that stops each database writer (the worker and the API); undefined to signal its PID instead. */
   readonly stop: Readonly<Record<WriterProcess, string | undefined>>;
   readonly start: Readonly<Record<WriterProcess, string>>;
   /** Delay before SIGKILL, counted from SIGTERM or from the end of the stop command. */
@@ -129,8 +129,8 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
       words.filter(([kind, of]) => kind === wanted && of === name).map((line) => line.slice(2));
     const [running] = linesOf("running").map(([pid, args]) => ({ pid: Number(pid), args: decodeBase64(args) }));
     const assignments = linesOf("variable");
-    // Discard conflicting values: `ps -E` cannot distinguish a variable from the same text inside another variable's
-    // value.
+    // Discard a variable that appears with different values: in `ps -E` output, a real variable looks the same as such
+    // text inside another variable's value.
     const isAmbiguous = assignments.some(([key, value]) => assignments.some(([k, v]) => k === key && v !== value));
     const { [CONVEX_URL_VARIABLE]: convexUrl, ...variables } = Object.fromEntries(
       isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeBase64(value)]),

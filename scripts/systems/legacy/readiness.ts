@@ -95,8 +95,8 @@ function commandProbes(command: string): Probe[] {
 }
 
 /**
- * Returns checks that a start script can find the writers' runtime (`bun` or `node`) on the PATH. Skipped for a service
- * manager, which has its own PATH.
+ * Returns checks that a start script can find the legacy worker's and API's runtime (`bun` or `node`) on the PATH.
+ * Skipped if a service manager starts them, since it has its own PATH.
  */
 function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Probe[] {
   if (!commands.flatMap(parseProgramNames).some((program) => /\/|^(ba|z)?sh$/.test(program))) return [];

@@ -3,7 +3,7 @@
 /** The legacy processes that write to the app's databases. */
 export const WRITER_PROCESSES = ["worker", "api"] as const;
 export type WriterProcess = (typeof WRITER_PROCESSES)[number];
-/** Substring that identifies each writer in a process's command line. */
+/** Substring that identifies the worker and the API in a process's command line. */
 export const WRITER_ENTRY_FILES: Readonly<Record<WriterProcess, string>> = {
   worker: "jobs/worker.ts",
   api: "api/server.ts",
@@ -21,7 +21,7 @@ export interface HostProcess {
 export interface WriterStatus {
   /** The process named in the PID file, if it is running. */
   readonly running: HostProcess | undefined;
-  /** Whether the running process is the writer, rather than another program that reused its PID. */
+  /** Whether the running process is the expected worker or API, rather than another program that reused its PID. */
   readonly ours: boolean;
   /** CONVEX_URL in the process's environment; undefined if it is unset or unreadable. */
   readonly convexUrl: string | undefined;
@@ -40,7 +40,7 @@ export interface HostStatus {
   readonly freeBytes: number;
 }
 
-/** Returns the error message, with a fix, for a running writer whose CONVEX_URL cannot be read. */
+/** Returns the error message, with a fix, for a running legacy worker or API whose CONVEX_URL cannot be read. */
 export const describeUnreadableConvexUrl = (writer: string): string =>
   `the legacy host does not show CONVEX_URL in the environment of the running ${writer}, so it may write to the wrong Convex. ` +
   `Fix: set legacy.host.ssh.user to the user that it runs as, put the variable in backend/.env, and restart it with the app's script`;
@@ -55,7 +55,7 @@ export interface HostFile {
 export interface LegacyHost {
   inspect(): Promise<HostStatus>;
   /**
-   * Checks that the writers can be inspected, stopped and started again. Changes nothing.
+   * Checks that the legacy worker and API can be inspected, stopped and started again. Changes nothing.
    * @param also further commands that will be run, and files that will be replaced
    * @returns a message for each problem
    */
@@ -80,8 +80,14 @@ export interface LegacyHost {
   ): Promise<void>;
   /** Sources an env file in a shell, and returns the values of the requested keys that are set. */
   envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
-  /** Verifies a writer's identity, stops it and waits for its exit. @throws Error when it keeps running, or the pid is another program's */
+  /**
+   * Stops the legacy worker or API after verifying that its PID belongs to it, and waits for it to exit.
+   * @throws Error when it keeps running, or the PID is another program's
+   */
   stop(writer: WriterProcess): Promise<void>;
-  /** Starts the writers that are not running, the worker first. @throws Error when one fails to start */
+  /**
+   * Starts the given legacy processes unless they are running, the worker before the API.
+   * @throws Error when one fails to start
+   */
   start(writers: readonly WriterProcess[]): Promise<void>;
 }

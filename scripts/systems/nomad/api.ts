@@ -41,7 +41,7 @@ export interface NomadRequest {
   readonly hedged?: boolean;
 }
 
-/** Short, so that an unreachable server fails over quickly. */
+/** Timeout before trying the next Nomad server. Short, so that an unreachable server causes little delay. */
 const FAILOVER_TIMEOUT = Duration.seconds(3);
 const RETRY_INTERVAL = Duration.ms(500);
 /** Matches errors of a server that could not reach a leader, so the request was certainly not applied. */

@@ -24,8 +24,8 @@ const jobSchema = z.object({
 });
 
 /**
- * Whether a constraint excludes the node. Reads the registered job, because the environment file may name a data node
- * that is not deployed yet.
+ * Whether a job's constraints exclude a node. Uses the job as registered in Nomad, because the environment file may
+ * name a new data node that is not deployed yet.
  */
 function excludesNode({ TaskGroups }: z.infer<typeof jobSchema>, name: string): boolean {
   return TaskGroups.flatMap(({ Constraints }) => Constraints ?? []).some(

@@ -33,7 +33,7 @@ const statusSchema = z.object({ Status: z.string() });
 
 /** How long to retry without a leader: the duration of an election, plus a margin. */
 const ELECTION_TIMEOUT = Duration.seconds(30);
-/** Longer than the shutdown time of any job that a drill drains. */
+/** Deadline of a node drain, longer than the shutdown time of any job that a failure drill drains. */
 const DRAIN_DEADLINE = Duration.minutes(2);
 
 export class NomadOperator {
@@ -87,7 +87,7 @@ export class NomadOperator {
     });
   }
 
-  /** Running allocations that their deployment has not found unhealthy. */
+  /** Lists the running allocations, except those that their deployment has marked unhealthy. */
   async running(): Promise<readonly { readonly id: string; readonly job: string; readonly node: string }[]> {
     const all = allocationsSchema.parse(await this.call("Nomad's allocations", "/v1/allocations"));
     return all
@@ -131,7 +131,7 @@ export class NomadOperator {
   async batchStatus(id: string): Promise<"pending" | "complete" | "failed"> {
     const job = statusSchema.parse(await this.call(`run ${id}`, `/v1/job/${encodeURIComponent(id)}`));
     if (job.Status !== "dead") return "pending";
-    // Read the allocations after the job's status, so that they are known to have ended too.
+    // Read the allocations only after the job's status shows that it has ended, so that their statuses are final.
     const allocations = allocationsSchema.parse(
       await this.call(`run ${id}`, `/v1/job/${encodeURIComponent(id)}/allocations`),
     );

@@ -1,4 +1,4 @@
-/** The secret store in Nomad Variables: one variable for each path of the catalog. */
+/** The secret store in Nomad Variables: one variable for each path of the secrets catalog. */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { secretVariable } from "../../../contracts/secrets";
@@ -35,7 +35,8 @@ export class NomadSecretStore implements SecretStore {
   }
 
   async read(path: string): Promise<StoredSecret | undefined> {
-    // Use a hedged request: a restore reads its keys while the data node, often the first server, is down.
+    // Try the next server after a short delay (a hedged request): a restore reads secrets while the data node, often
+    // the first server, is down.
     const response = await this.api.send(`/v1/var/${secretVariable(path)}`, { hedged: true });
     if (response.status === 404) return undefined;
     if (response.status === 403) throw await this.explainDenial(path, "read");
@@ -47,12 +48,14 @@ export class NomadSecretStore implements SecretStore {
   async write(path: string, fields: SecretFields, before: StoredSecret | undefined): Promise<void> {
     const items = { ...before?.fields, ...fields };
     refuseOversized(path, items);
-    // Nomad keeps no earlier versions, so save the old one first. A conflict means that it is saved already.
+    // Nomad keeps no earlier versions of a variable, so save a copy before overwriting it. A check-and-set conflict
+    // means that the copy already exists.
     if (before && replacesValue(before.fields, fields))
       await this.put(path, secretHistoryVariable(path, before.version), before.fields, 0);
     const content = Object.keys(items).length > 0 ? items : { [PLACEHOLDER]: "empty" };
     if (await this.put(path, secretVariable(path), content, before?.version ?? 0)) return;
-    // A request that is resent after a lost response conflicts with its own first attempt.
+    // A write that is resent after a lost response conflicts with its own first attempt, so report a conflict only if
+    // the stored fields differ.
     const now = await this.read(path);
     if (!now || Object.entries(fields).some(([name, value]) => now.fields[name] !== value))
       throw new SecretConflict(NOMAD_STORE_SETTINGS, path);

@@ -73,7 +73,7 @@ export class NomadVariables {
       Items: items,
       Lock: { ID: id, TTL: ttl, LockDelay: delay },
     });
-    // The lock may be this holder's own, if an earlier response was lost.
+    // On a conflict, try to renew the lock: this caller may already hold it if an earlier response was lost.
     if (response.status === 409) return this.renew(path, id);
     this.requireSuccess(response, `taking the lock ${path}`);
     return true;

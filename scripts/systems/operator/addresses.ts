@@ -47,7 +47,8 @@ export function resolveConsulRoute(env: Environment, variables: Variables): Cons
 }
 
 /**
- * Rejects Consul variables that conflict with direct requests to `consul.address`, such as doctor's and Terraform's.
+ * Rejects CONSUL_ environment variables (a namespace, a partition or forced TLS) that conflict with `consul.address`,
+ * which `gvfx doctor` and Terraform use directly.
  */
 export function requireUsableConsulAddress(env: Environment, variables: Variables): void {
   refuseConsulTenancy(variables);

@@ -24,7 +24,10 @@ import {
 } from "./addresses";
 import { readLocalStackOutput } from "./local-state";
 
-/** Short, because a worker serves its state from memory, and an unreachable one must not delay the others. */
+/**
+ * Timeout for reading a worker's lease state. Short, because the state is served from memory, and an unreachable worker
+ * must not delay the others.
+ */
 const STATE_TIMEOUT = Duration.seconds(3);
 
 export function connectAsOperator(

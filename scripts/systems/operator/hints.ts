@@ -1,4 +1,4 @@
-/** Suggested commands for a real environment. */
+/** The troubleshooting commands that messages suggest to the operator of a real (non-lab) environment. */
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";

@@ -1,4 +1,7 @@
-/** Probe hosts for an operator: this machine, and those that accept the operator's SSH login. */
+/**
+ * The machines from which an operator can test network access: this one, and those that accept the operator's SSH
+ * login.
+ */
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet } from "../../../constructs/tailnet/policy";
 import type { Environment } from "../../../environments/schema";

@@ -1,4 +1,4 @@
-/** The synthesized stacks as Terraform will read them. */
+/** Reads the synthesized stacks' Terraform JSON from cdktf's output folder. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -16,7 +16,7 @@ export type TerraformBlocks = Readonly<Record<string, Readonly<Record<string, Te
 export interface TerraformJson {
   readonly resource?: TerraformBlocks;
   readonly data?: TerraformBlocks;
-  /** Values that exist while Terraform runs and are stored nowhere. */
+  /** Ephemeral resources, which exist only while Terraform runs and are not stored in the plan or state. */
   readonly ephemeral?: TerraformBlocks;
   readonly output?: Readonly<Record<string, { readonly value: unknown; readonly sensitive?: boolean }>>;
   readonly provider?: Readonly<Record<string, unknown>>;
@@ -35,7 +35,7 @@ interface Manifest {
   >;
 }
 
-/** Reads what a synth wrote to `outdir`. */
+/** Reads the synthesized stacks in `outdir`, keyed by stack id. */
 export function readSynthesizedStacks(outdir: string): Record<string, SynthesizedStack> {
   const { stacks } = readJson<Manifest>(join(outdir, "manifest.json"));
   return Object.fromEntries(

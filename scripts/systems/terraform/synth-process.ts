@@ -1,4 +1,7 @@
-/** Synthesizes in a child process, so that this one keeps renewing its locks: a synth does not yield for many seconds. */
+/**
+ * Synthesizes the stacks in a child process. Synthesis blocks the event loop for many seconds, which would keep this
+ * process from renewing its locks.
+ */
 import { join } from "node:path";
 import { environmentSelector } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";

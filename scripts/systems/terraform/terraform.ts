@@ -34,7 +34,7 @@ export type StackId = (typeof STACK_IDS)[number];
 /** A platform stack, or the extra "lab" stack that creates a lab's machines. */
 export type AnyStackId = StackId | "lab";
 
-/** Waits for the state lock, which an interrupted run holds until its providers have stopped. */
+/** Makes Terraform wait for the state lock, which an interrupted run holds until its providers have stopped. */
 const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
 
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
@@ -90,7 +90,8 @@ export class Terraform {
 
   private async prepare(stack: AnyStackId): Promise<void> {
     requireExistingState(this.env, stack);
-    // Clear any plan refusal: the state may have been restored since the last synth.
+    // Remove any block that synthesis put on planning because the state was lost: the state may have been restored
+    // since.
     setPlanRefusal(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
     await ensureInitialized(this.folder(stack), () => this.terraform(stack, INIT_ARGUMENTS, { logAs: "init" }));
@@ -136,7 +137,7 @@ export class Terraform {
     await this.change(stack, ["apply", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG, resolve(file)], options);
   }
 
-  /** Applies without a plan review, for commands that know what they change. */
+  /** Applies a stack without showing a plan for review. For commands whose changes are known in advance. */
   async apply(stack: AnyStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     await this.init(stack);
     // Let the apply finish despite an interrupt: stopping could leave a replaced resource destroyed but not yet
@@ -154,7 +155,7 @@ export class Terraform {
   }
 
   async destroy(stack: AnyStackId, onLine?: (line: string) => void): Promise<void> {
-    // An empty state is harmless here, and expected when a destroy is repeated.
+    // Do not check for a lost state: an empty state is harmless for a destroy, and expected when one is repeated.
     await this.prepare(stack);
     await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG], { onLine });
   }
@@ -204,7 +205,8 @@ export class Terraform {
       } finally {
         makeStatesPrivate(this.env);
       }
-      // A caller without a signal would not learn of the interrupt, and start the next stack.
+      // Throw the interrupt if the caller passed no abort signal, since it would otherwise continue with the next
+      // stack.
       if (signal?.aborted && !options.signal) throw new Interrupted(`interrupted after Terraform finished ${stack}`);
     });
   }

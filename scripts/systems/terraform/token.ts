@@ -1,4 +1,7 @@
-/** The token for HCP Terraform. Terraform names its variable after the host; gvfx also takes TFE_TOKEN, for any host. */
+/**
+ * Provides the HCP Terraform API token. Terraform reads it from TF_TOKEN_<host>; gvfx also accepts TFE_TOKEN, for any
+ * host.
+ */
 
 type Variables = Readonly<Record<string, string | undefined>>;
 

@@ -7,7 +7,7 @@ export type AccessModel =
       readonly enabled: true;
       readonly tailnet: string;
       readonly grants: readonly GrantModel[];
-      /** Number of tests in the policy, which the tailnet evaluates on every policy change. */
+      /** Number of Tailscale ACL tests in the policy. Tailscale evaluates them on every policy change. */
       readonly tests: number;
       readonly devices: readonly { readonly name: string; readonly tags: readonly string[] }[];
       readonly groups: readonly { readonly name: string; readonly members: readonly string[] }[];

@@ -17,7 +17,8 @@ export interface SecretPathModel {
 
 export function secretModels(env: Environment): SecretPathModel[] {
   const deployed = jobsOf(env);
-  // An environment can require what the catalog calls optional. No job waits for a secret that only operators read.
+  // Derive the required secrets from the jobs, because an environment can require a secret that is optional in the
+  // secrets catalog. Skip those that only operators read, since no job waits for them.
   const needed = new Set(
     missingSecretsByJob(computeSecretsState(env, new Map())).flatMap(({ job, lacks }) =>
       job === "operator" ? [] : lacks.map(({ secret }) => secret.field),

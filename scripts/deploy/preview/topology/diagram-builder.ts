@@ -134,7 +134,8 @@ export class DiagramBuilder {
   }
 
   /**
-   * Adds the frames of the node columns, now that their height is known, and then the nodes that are drawn below them.
+   * Draws the frames of the node columns, and then any nodes below them. Call it after the last cluster row, which
+   * determines the frames' height.
    */
   endNodeColumns(): void {
     const frame = ({ id, x, width, witness }: Column, y: number, height: number): Box => ({

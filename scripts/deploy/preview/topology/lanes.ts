@@ -7,7 +7,7 @@ import type { Flow, FlowParticipant } from "../model/flows";
 export interface Lane {
   readonly callers: readonly string[];
   readonly called: readonly string[];
-  /** Distance from the rows, in lanes; 0 is the nearest. */
+  /** The lane's position, counted outward from the diagram's rows; 0 is the nearest. */
   readonly column: number;
   readonly title: string;
 }

@@ -56,8 +56,9 @@ const REPLACED_KEYS: ReadonlySet<string> = new Set([
 const STORE_SWITCH_KEYS = Object.values(STORE_SWITCHES);
 
 /**
- * Keys that are compared only if legacy sets them. The app's defaults for the first two would end training after 15 s
- * and allow any origin. The data move compares the store switches with those of the running processes.
+ * Keys that are compared only if legacy sets them. The app's defaults for RL_SERVICE_TIMEOUT_MS and CORS_ORIGIN would
+ * end training after 15 s and allow any origin. The data move checks the variables that enable the Postgres stores
+ * against the running processes.
  */
 const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...STORE_SWITCH_KEYS]);
 
@@ -69,8 +70,9 @@ const FILE_KEY = /(?<!HEALTH)_PATH$/;
 const AMBIGUOUS_VALUE_PATTERN = /\$[\w{(]|^["'`]|[\\\uFFFD\u201C\u201D\u2018\u2019\p{Cf}\p{Cc}]/u;
 
 /**
- * Returns the differences that `legacy.acceptedDifferences` does not name.
- * @param partial whether legacy may set further keys elsewhere; only the given ones are compared then
+ * Compares legacy's settings with the platform's, and returns the differences that are not in
+ * `legacy.acceptedDifferences`.
+ * @param partial true if legacy may set further keys elsewhere, in which case only the given keys are compared
  */
 export function compareSettings(
   legacy: Variables,
@@ -148,7 +150,8 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
     const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";
     return [{ key, fields: [`markets.${field}`], legacy: before.join(), platform: after.join(), obstacle }];
   };
-  // Without an override, each side ingests its gold and crypto pairs, whose differences are already listed.
+  // Unless the list of ingested pairs is set explicitly, legacy and the platform each ingest their gold and crypto
+  // pairs, whose differences are reported separately.
   const sections = [...gold, ...crypto];
   const ingested = readPairs(legacy.BINGX_MARKET_DATA_PAIRS) ?? sections;
   const shown = (key: string, section: "gold" | "crypto"): SettingDifference[] =>
@@ -163,14 +166,14 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
 }
 
 /**
- * Reports legacy keys that are not in the catalog. A newer release of the app, or its runtime, may read them (TZ,
- * HTTPS_PROXY).
+ * Reports legacy's environment variables that are not in the app's env catalog. A newer release of the app, or its
+ * runtime, may read them (TZ, HTTPS_PROXY).
  */
 function findUnknownKeys(legacy: Variables): SettingDifference[] {
   const known = new Set([...ENV_CONTRACT.map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
   return (
     Object.keys(legacy)
-      // The last line of a base64 secret parses as a key whose value is empty, or padding.
+      // Skip keys whose value is empty or only "=": the last line of a multi-line base64 secret parses as such a key.
       .filter((key) => !known.has(key) && !TOOL_KEY.test(key) && !/^=*$/.test(legacy[key]))
       .map((key) => ({ key, fields: [], platform: null, obstacle: "unknown" }))
   );
@@ -181,7 +184,7 @@ function withholdValues(difference: SettingDifference, siblings: Variables): Set
   const isSecret = (value: string | null | undefined): boolean =>
     typeof value === "string" && looksSecret(key, value, siblings);
   const obstacle = difference.obstacle ?? (isSecret(legacy) ? "secret" : undefined);
-  // A malformed value may be anything, such as a secret that was pasted on the wrong line.
+  // Withhold malformed values too, since one may be a secret that was pasted on the wrong line.
   const isWithheld = legacy === undefined || isSecret(legacy) || obstacle === "invalid" || obstacle === "ambiguous";
   return {
     key,

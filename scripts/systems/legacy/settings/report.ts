@@ -1,4 +1,7 @@
-/** Formats the differences between legacy's settings and the platform's, with the lines that remove them. */
+/**
+ * Formats the differences between legacy's settings and the platform's, with the environment file lines that would
+ * resolve them.
+ */
 import type { CopyObstacle, SettingDifference } from "./compare";
 
 const ADVICE_BY_OBSTACLE: Readonly<Record<CopyObstacle, string>> = {
