@@ -41,8 +41,8 @@ async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise
 }
 
 /**
- * Reads one env file with both a shell and a dotenv parser. The shell's values win, because the app's scripts source
- * the file. The parser adds unknown keys, and lines that only Bun reads.
+ * Reads one env file with both a shell and a dotenv parser. The shell's values take precedence, because the app's
+ * scripts source the file. The dotenv parser supplies the remaining keys, including lines that only Bun accepts.
  */
 async function readEnvFile(host: FileReader, path: string): Promise<Variables> {
   const file = await host.readFile(path);

@@ -18,7 +18,7 @@ import { withResolvedPairs, type MarketData } from "./market-data";
 import { postgresMarketData } from "./postgres-market-data";
 
 const API_TOKEN_VARIABLE = "API_TOKEN";
-/** Short, because the app serves /health from memory. */
+/** Timeout for the API's health check. It is short, because the app serves /health from memory. */
 const HEALTH_TIMEOUT = Duration.seconds(5);
 
 export interface BackfillAccess {

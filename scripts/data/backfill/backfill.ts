@@ -94,7 +94,8 @@ async function backfillPair(
     ...(note ? { note } : {}),
   });
   let edges = await readCandleEdges(data, pair, settings);
-  // Always make the first call: it fetches the newest rows and the feeds that have no history.
+  // Make the first ingest call even if the window is covered: it fetches the newest rows, and the feeds that have no
+  // history.
   for (let first = true; ; first = false) {
     const needed = await findUncoveredIntervals(data, edges, settings);
     const open = [...needed.keys()];
@@ -104,8 +105,8 @@ async function backfillPair(
         "calls-used-up",
         `${open.join(", ")} ${open.length === 1 ? "does" : "do"} not reach back ${settings.history}; repeat with more --max-calls or --max-batches`,
       );
-    // One batch count applies to all intervals of a call, so use the smallest. A larger one would fetch years of daily
-    // candles.
+    // One batch count applies to all candle intervals of a call, so use the smallest count that any interval needs. A
+    // larger count would fetch years of daily candles.
     const batches = Math.min(maxBatches, ...(open.length > 0 ? needed.values() : [1]));
     const called = await ingestWhenLockIsFree(
       { pair, intervals: open.length > 0 ? open : settings.intervals, maxBatches: batches },

@@ -23,11 +23,13 @@ import { selectPairs } from "./select-pairs";
 import { describeStore, formatCoverage } from "./text";
 
 /**
- * Matches the app's limit for filling a gap (DATA_GAP_HEAL_MAX_BATCHES). For fourteen intervals, such a call takes
- * about a minute.
+ * Default limit on batches per ingest call. It matches the app's limit for filling a gap (DATA_GAP_HEAL_MAX_BATCHES).
+ * For fourteen candle intervals, such a call takes about a minute.
  */
 const DEFAULT_MAX_BATCHES = 10;
-/** One call fetches 5,000 one-minute candles, so thirty days take nine calls. */
+/**
+ * Default limit on ingest calls per pair. One call fetches 5,000 one-minute candles, so thirty days take nine calls.
+ */
 const DEFAULT_MAX_CALLS = 25;
 const COVERAGE_POLL_INTERVAL = Duration.seconds(15);
 const VERDICT_EXIT_CODES: Readonly<Record<CoverageVerdict, number>> = {
@@ -74,7 +76,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   } = io;
   const run = createActionFactory(environment, io);
 
-  /** Measures until the coverage passes, or `--wait` has elapsed. */
+  /** Repeats the market data coverage check until it passes, or `--wait` has elapsed. */
   const measureUntilPass = async (
     { env, progress, signal }: CommandContext,
     { side, wait: limit }: CoverageFlags,

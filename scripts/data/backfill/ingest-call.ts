@@ -15,9 +15,15 @@ import {
 import type { BackfillJournal, PairOutcome } from "./journal";
 import type { MarketData } from "./market-data";
 
-/** A pair that cannot get the ingest lock fails only after this many attempts, and after the app's run timeout. */
+/**
+ * Minimum number of attempts to get the app's ingest lock. A pair fails only after this many attempts, and after the
+ * app's run timeout has elapsed.
+ */
 const MIN_ATTEMPTS = 21;
-/** The app audits every skipped call, so the delay between attempts grows by a second each time, up to this. */
+/**
+ * Maximum delay between ingest attempts. The delay grows by a second each time, because the app audits every call that
+ * it skips.
+ */
 const MAX_RETRY_SECONDS = 15;
 
 export interface BackfillSources {
@@ -26,7 +32,7 @@ export interface BackfillSources {
   readonly journal: BackfillJournal;
 }
 
-/** The API wrote to another database than the one that this command reads. */
+/** Thrown when the app's API wrote to a different database from the one that this command reads. */
 export class DatabaseMismatchError extends Error {
   constructor(api: string, convex: string) {
     super(
@@ -60,7 +66,8 @@ export async function ingestWhenLockIsFree(
   waiting: PollingOptions,
   signal?: AbortSignal,
 ): Promise<CallResult> {
-  // Read once, before waiting: with Postgres it takes an SSH connection, and the worker would retake the lock meanwhile.
+  // Read the database's clock before waiting for the ingest lock. With Postgres, the read opens an SSH connection; done
+  // later, it would give the worker time to retake the lock.
   const clockOffset = (await sources.data.now()) - Date.now();
   const now = (): number => Date.now() + clockOffset;
   const began = waiting.clock();
@@ -146,8 +153,8 @@ async function resolveCallResult(
       const fate = await waitForCallOutcome(data, made, waiting);
       if (fate.outcome === "succeeded") return { rows: fate.run.rows };
       if (fate.outcome === "never-began") {
-        // The app closes a connection that is idle for ten seconds, so under load even the response to a skipped call
-        // is lost.
+        // If another run has taken the ingest lock, the app skipped this call. Under load, even that response can be
+        // lost, because the app closes a connection that is idle for ten seconds.
         if ((await data.lockRuns()).some(({ id }) => !made.known.includes(id))) return "skipped";
         return { outcome: "failed", note: `the call started no run (${answer.reason}); repeat this command` };
       }

@@ -40,8 +40,8 @@ export interface MarketData {
 }
 
 /**
- * Reads each pair under the name that the app's API serves and backfills. The worker also polls a few rows under the
- * alias Gold-USDT, whose gaps no backfill can close.
+ * Wraps a market data reader so that it resolves a pair's alias to the name that the app's API serves and backfills.
+ * The worker also stores a few rows under the alias Gold-USDT, whose gaps no backfill can close.
  */
 export function withResolvedPairs(data: MarketData, pairs: readonly string[]): MarketData {
   const resolve = (pair: string): string => resolvePair(pairs, pair) ?? pair;

@@ -26,7 +26,7 @@ export interface Series {
   /** ISO time of the oldest row in the window; undefined when there is none. */
   readonly oldest: string | undefined;
   readonly newest: string | undefined;
-  /** The first MAX_GAPS gaps that exceed the allowed length. For candles, every missing candle counts as a gap. */
+  /** The first MAX_LISTED_GAPS gaps that exceed the allowed length. For candles, every missing candle is a gap. */
   readonly gaps: readonly Gap[];
   /** Total number of gaps, including unlisted ones. */
   readonly gapCount: number;

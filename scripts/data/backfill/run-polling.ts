@@ -6,11 +6,11 @@ import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { IngestionRun, MarketData } from "./market-data";
 
-/** Each poll costs Convex one small query. */
+/** Interval for polling an ingestion run's status. Each poll costs Convex one small query. */
 const RUN_POLL_INTERVAL = Duration.seconds(2);
 /**
- * Short, because after a worker cycle the lock is free only until the scheduler's next tick, which can be seconds
- * later.
+ * Interval for polling the app's ingest lock. It is short, because the worker's scheduler can retake the lock within
+ * seconds of releasing it.
  */
 const LOCK_POLL_INTERVAL = Duration.ms(500);
 /** Maximum tolerated clock skew between two machines. */

@@ -55,8 +55,8 @@ function formatCellStatistics({ series }: CoverageCell): string[] {
     formatTimestamp(times("oldest")[0]),
     formatTimestamp(times("newest").at(-1)),
     gaps === 0 ? "none" : missing === undefined ? String(gaps) : `${gaps} (${missing} missing)`,
-    // For candles, show the shortest interval's longest gap. For a long interval, that figure is merely the interval's
-    // length.
+    // For candles, show the longest gap of the shortest candle interval. In a long interval, such as 1d, the longest
+    // gap is merely the time between two candles.
     formatTimeSpan(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
   ];
 }

@@ -10,7 +10,10 @@ import { differingFields, type ConvexDocument } from "../../systems/convex/value
 export const RUNS_TABLE = "ingestion_runs";
 /** The error_summary written to each run that the import closes. */
 export const CLOSED_SUMMARY = "closed by data import";
-/** Status given to a closed run. With "failed", the app would stop querying the exchange for five minutes. */
+/**
+ * Status given to an ingestion run that an import closes. With "failed", the app would stop querying the exchange for
+ * five minutes.
+ */
 export const ABANDONED_STATUS = "abandoned";
 /** Fields that change when a run is closed. */
 const CLOSED_FIELDS: ReadonlySet<string> = new Set([

@@ -10,8 +10,8 @@ import { storagePath, type ConvexInstance, type StoredFile } from "../../systems
 import { parseExportedDocument } from "../../systems/convex/values";
 
 /**
- * Parallel downloads. Sequential ones mostly wait for responses, and more than this would only queue at the object
- * store.
+ * Number of parallel file downloads. Sequential downloads mostly wait for responses, and more would only queue at the
+ * object store.
  */
 const CONCURRENCY = 4;
 /** Each kind of problem is listed for the first few files, and counted for the rest. */
@@ -136,9 +136,9 @@ async function readStorageRows(snapshot: Snapshot): Promise<Map<string, Snapshot
 }
 
 /**
- * Returns the id in a file's storage URL. Unless the backend lists it, the app's storage:getFileUrl supplies it,
- * because the app depends on that function. If that is not deployed, the snapshot's id is used, which an import
- * preserves.
+ * Returns the id in a stored file's URL. It comes from the backend's file list if present there; otherwise from the
+ * app's storage:getFileUrl, which the app itself relies on; or, if that function is not deployed, from the snapshot,
+ * because an import preserves the id.
  */
 async function resolveInternalId(
   instance: ConvexInstance,

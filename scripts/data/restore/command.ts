@@ -19,7 +19,7 @@ import { restoreAccess, type RestoreAccess } from "./restore-access";
 import { restoreAction, type RestoreOptions } from "./restore-action";
 
 export interface RestoreDependencies extends CommandIo {
-  /** Creates the clients for nodes, secrets and Nomad. @default restoreAccess */
+  /** Creates the clients for nodes, secrets and Nomad. @default createRestoreAccess */
   readonly access?: (connection: Connection) => RestoreAccess;
   /** Root folder for reports, with one subfolder per environment. @default ".gvfx" */
   readonly reports?: string;
@@ -30,7 +30,7 @@ export interface ActionContext extends CommandContext {
   readonly access: RestoreAccess;
   /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
   readonly markChanged: () => void;
-  /** Continue even if the claims cannot be read. */
+  /** Whether to continue even if the claims of other procedures cannot be read from Consul. */
   readonly yes?: boolean;
   /** Command prefix that runs the CLI in this environment, for messages. */
   readonly gvfx: string;

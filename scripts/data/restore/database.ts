@@ -6,9 +6,12 @@ import { RUN_LABEL_OPTION, buildNodeScript } from "./shell";
 import { CONVEX_SQL, SERVER_SQL, TABLES_SQL } from "./fingerprint-sql";
 import type { ReplayEnd } from "./wal-replay";
 
-/** Startup timeout. Recovery replays up to `baseEvery` of WAL, at tens of megabytes per second. */
+/**
+ * Timeout for Postgres to start on the restored files. Recovery replays the WAL of up to one base backup interval
+ * (`baseEvery`), at tens of megabytes per second.
+ */
 const START_TIMEOUT_SECONDS = 3_600;
-/** Enough for the verification queries. The Nomad job has its own setting. */
+/** Postgres `shared_buffers` for the verification queries. The Nomad job has its own setting. */
 const SHARED_BUFFERS = "64MB";
 
 /** Mount path of the data volume in the Postgres container, the same as in the Nomad job. */
@@ -27,7 +30,7 @@ const POSTGRES_SETTINGS = [
   `shared_buffers=${SHARED_BUFFERS}`,
   "archive_mode=off",
   "autovacuum=off",
-  // The folder is synced once, before it is marked as verified.
+  // Skip fsync during recovery: the restored folder is synced once, before it is marked as verified.
   "fsync=off",
   // All WAL is already in pg_wal. Recovery ends on a new timeline, so new WAL cannot be confused with the old
   // timeline's.
@@ -35,7 +38,8 @@ const POSTGRES_SETTINGS = [
   "recovery_target_timeline=current",
   "recovery_target_action=promote",
   "wal_recycle=off",
-  // A hot standby would need max_connections and other limits to be at least the primary's highest values.
+  // Disable hot standby, which would require max_connections and other limits to be at least the primary's highest
+  // values.
   "hot_standby=off",
 ];
 
@@ -63,7 +67,7 @@ export const REFUSED_PREFIX = "refused ";
 
 /**
  * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
- * cleanly. If Postgres rejects the files, the script prints a REFUSED_PREFIX line and still exits with 0.
+ * cleanly. If Postgres rejects the files, the script prints a POSTGRES_REFUSAL_PREFIX line and still exits with 0.
  * @param volume folder of the restored volume. Recovery modifies its pgdata
  * @param end recovery target, which Postgres must reach in order to start.
  * @default the end of the base backup's WAL

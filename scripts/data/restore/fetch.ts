@@ -9,7 +9,7 @@ import { openRepositoryCommands, repositorySecrets, type Repository } from "./re
 import { buildNodeScript } from "./shell";
 import type { Replay } from "./types";
 
-/** Returns the folder into which a stream snapshot is extracted. */
+/** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
 export function replayRoot(folder: string): string {
   return `${folder}/raw/replay`;
 }

@@ -110,7 +110,10 @@ function parsePostgresManifest(text: string): z.infer<typeof postgresManifestSch
   }
 }
 
-/** Files that pg_verifybackup skips too. Recovery verifies the WAL, and the others are written after the manifest. */
+/**
+ * Postgres files that are not compared with backup_manifest, as in pg_verifybackup. Recovery verifies the WAL, and the
+ * other files are written after the manifest.
+ */
 const NOT_IN_MANIFEST = [/^backup_manifest$/, /^pg_wal\//, /^postgresql\.auto\.conf$/, /^(recovery|standby)\.signal$/];
 
 /**

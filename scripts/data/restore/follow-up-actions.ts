@@ -189,7 +189,8 @@ export async function startAction(context: ActionContext): Promise<number> {
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   const appJobs = APP_JOBS.filter((id) => stopped.includes(id));
   const ids = [...DATA_JOBS, ...appJobs];
-  // Halt even if the API job is not registered: after a total loss, the next deploy starts it.
+  // Halt trading unless the API is already running. That includes an unregistered API job: after a total loss, the next
+  // deploy starts it.
   const halts = !facts.some(({ id, state }) => id === JOBS.api && state === "running");
   let halted = false;
   const halt: Step = {
@@ -201,8 +202,8 @@ export async function startAction(context: ActionContext): Promise<number> {
     },
   };
   const procedure: Procedure = {
-    // This action does not take the node's mutex, so the claim must exclude a running restore, which would stop these
-    // jobs again.
+    // `--start` does not take the node's restore lock, so it relies on the claim to exclude a running restore, which
+    // would stop these jobs again.
     claim: () => claimOrConfirm(context, "restore", RESTORE_CLAIM_ID, false),
     beforeStep: async () => context.markChanged(),
     steps: [

@@ -11,8 +11,8 @@ import { type NodeFacts, type RestoreFacts, type UnreachableNode } from "./types
 /** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
 const LEADER_UNREACHABLE = /^rpc error(?!.*(?:permission denied|acl token))/is;
 /**
- * Attempts while Nomad has no leader. An election takes a few seconds, and starts only once the leader's loss is
- * detected.
+ * Maximum number of queries while Nomad has no leader. An election takes a few seconds, and starts only once the
+ * leader's loss is detected.
  */
 const ELECTION_MAX_ATTEMPTS = 10;
 const ELECTION_RETRY_DELAY = Duration.seconds(2);

@@ -1,4 +1,4 @@
-/** `gvfx data backups`: the recoverable ranges, the lag, and the base backups. */
+/** `gvfx data backups`: prints the recoverable time ranges, the backup lag, and the base backups. */
 import { formatColumns, pluralize } from "../../command/format";
 import type { ActionContext } from "./command";
 import { newestPoint } from "./points";

@@ -89,7 +89,7 @@ export function inspectScript(volumesRoot: string, images: readonly string[]): s
   );
 }
 
-/** Parses the output of inspectScript. @throws Error if the output is malformed */
+/** Parses the output of buildInspectNodeScript. @throws Error if the output is malformed */
 export function parseNodeFacts(name: string, volumesRoot: string, lines: readonly string[]): NodeFacts {
   const values = (word: string): string[] =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));

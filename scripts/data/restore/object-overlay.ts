@@ -22,7 +22,7 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
 
 /**
  * Selects the newest version of each object at or before `to`.
- * @param lines output of listVersionsScript
+ * @param lines output of buildListObjectVersionsScript
  * @param found the hashed files in the same folder
  * @throws VerificationFailed if a version is missing or damaged
  */

@@ -6,7 +6,7 @@ import { OBJECT_SERVER } from "../../../contracts/images";
 import { quoted } from "../../../contracts/shell";
 import { envFile, RUN_LABEL_OPTION, buildNodeScript } from "./shell";
 
-/** Startup timeout. MinIO normally responds within seconds, so a minute indicates an unhealthy machine. */
+/** Timeout for MinIO to start. It normally responds within seconds, so a minute indicates an unhealthy machine. */
 const START_TIMEOUT_SECONDS = 60;
 
 export interface LoadObjectsOptions {

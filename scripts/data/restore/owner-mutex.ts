@@ -46,7 +46,8 @@ export function createRestoreRun(
       const { what, fix } = lockHeldProblem(node, run.owner, parseOwner(answer));
       throw new Error(`${what}; nothing was changed; ${fix}`);
     }
-    // The dead run may have read its backups on another node.
+    // After a takeover, remove the dead run's containers and secrets from the other nodes too: it may have read its
+    // backups there.
     if (takeOver !== undefined)
       await Promise.all(
         env.nodes

@@ -16,7 +16,7 @@ export interface RestoreRun {
   readonly takenOver: string | undefined;
 }
 
-/** The line that acquireLockScript prints when it has acquired the lock. */
+/** The line that buildAcquireLockScript prints when it has acquired the lock. */
 export const LOCK_ACQUIRED = "mine";
 
 export function lockFolder(volumesRoot: string): string {
@@ -26,7 +26,7 @@ export function lockFolder(volumesRoot: string): string {
 /** Shell code that prints "owner RUN HOST SINCE" for the run that holds the lock. Requires $owner. */
 export const PRINT_LOCK_OWNER = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
 
-/** Parses the output of PRINT_LOCK_OWNER. Returns undefined if no run holds the lock. */
+/** Parses the output of PRINT_LOCK_OWNER_SHELL. Returns undefined if no run holds the lock. */
 export function parseOwner(lines: readonly string[]): RunOwner | undefined {
   const [, run, host, since] = lines.find((line) => line.startsWith("owner "))?.split(" ") ?? [];
   return run === undefined ? undefined : { run, host: host || "an unknown machine", since: since || "an unknown time" };
@@ -60,8 +60,8 @@ export function withLockCheck({ id, owner }: Pick<RestoreRun, "id" | "owner">, t
 }
 
 /**
- * Returns a script that acquires the lock and prints LOCK_ACQUIRED, or else prints the holder. A takeover first removes
- * the dead run's containers and secrets. It then renames the lock file, so only one of two concurrent takeovers
+ * Returns a script that acquires the lock and prints LOCK_ACQUIRED_OUTPUT, or else prints the holder. A takeover first
+ * removes the dead run's containers and secrets. It then renames the lock file, so only one of two concurrent takeovers
  * succeeds.
  * @param who the operator's host name and the current time
  */

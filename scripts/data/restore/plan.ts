@@ -192,7 +192,7 @@ function diskSpaceProblems(
   { bytes, objectBytes, gvfx, environment }: RestoreFacts,
   { name, volumesRoot, freeBytes }: NodeFacts,
 ): RestoreProblem[] {
-  // Objects need space twice more: once in the object store, and once when they are read back.
+  // Objects need space for two more copies: one in the new object store, and one downloaded from it for verification.
   const needed = Math.ceil((bytes + 2 * objectBytes) * DISK_SPACE_FACTOR);
   return freeBytes >= needed
     ? []

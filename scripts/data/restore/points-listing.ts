@@ -18,8 +18,8 @@ import { resticDockerCommand, repositorySecrets, FAIL_WITH_RESTIC_ERROR, type Re
 import { buildNodeScript } from "./shell";
 
 /**
- * Folder in the backup volume that caches manifests as `<snapshot id>.json`. Each restic start spends half a second
- * deriving its key.
+ * Folder in the backup volume that caches manifests as `<snapshot id>.json`. The cache avoids starting restic, which
+ * spends half a second deriving its key each time.
  */
 const MANIFEST_CACHE_FOLDER = "manifests";
 /**
@@ -37,8 +37,8 @@ const scriptPreamble = (volumesRoot: string): string => `trap 'exit 141' PIPE
 volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
 
 /**
- * Shell code that prints each live stream's mark. It runs before the snapshots are listed, so that they include each
- * stream's base backup.
+ * Shell code that prints the latest position (mark) of each live backup stream. It runs before the snapshots are
+ * listed, so that the list includes each stream's base backup.
  */
 const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*; do
   base=$(cat "$folder/${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder/${STREAM_FILES.mark}") || continue
@@ -91,8 +91,8 @@ done <"$secrets/manifests"`,
 
 export interface BackupListing extends BackupCatalog {
   /**
-   * The node's time when it read the streams' marks. The operator's clock is not used, because its skew may exceed the
-   * backup lag.
+   * The node's time when it read the backup streams' latest positions. The operator's clock is not used, because its
+   * skew may exceed the backup lag.
    */
   readonly at: Date;
   /** Manifests that the node has cached, by snapshot id. */
@@ -114,7 +114,7 @@ const snapshotsSchema = z
   .nullable();
 
 /**
- * Parses the output of listBackupsScript.
+ * Parses the output of buildListBackupsScript.
  * @param namespace selects this platform's snapshots: the backup job uses it as restic's host name
  * @throws ProblemError if restic printed no snapshot list
  */
@@ -165,7 +165,10 @@ function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSc
   }
 }
 
-/** Parses a live stream's line. A stream with an unreadable mark is skipped; its snapshots remain restorable. */
+/**
+ * Parses the output line that describes a live backup stream. A stream whose position (mark) is unreadable is skipped;
+ * its snapshots remain restorable.
+ */
 function parseLiveStream(line: string, node: string): StreamState[] {
   const [stream, base, kibibytes, mark] = line.split(" ");
   try {

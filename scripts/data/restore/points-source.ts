@@ -15,10 +15,11 @@ import {
 } from "./points-listing";
 import { isUnreachable, recoveryTime, type NodeFacts, type RepositorySource, type UnreachableNode } from "./types";
 
-/** Once one node has listed backups, a listing waits no longer than this for another to connect. SSH itself waits 5 s. */
+/** How long to wait for the other nodes to connect once one node has listed its backups. SSH's own timeout is 5 s. */
 const CONNECT_GRACE = Duration.ms(1_500);
 /**
- * A stream's mark advances every second. Backups this recent are still being written, so no other node has newer ones.
+ * Maximum age at which a node's newest recovery point counts as current. A live backup stream advances every second, so
+ * such a node is still receiving backups, and no other node has newer ones.
  */
 const MAX_CURRENT_LAG = Duration.seconds(10);
 

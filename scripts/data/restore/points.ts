@@ -26,8 +26,9 @@ const replayPoint = ({ base, state }: ReplaySpan, to: Date): RestorePoint => ({
 });
 
 /**
- * Returns the best span that contains a time. Prefers, in order: the newest stream, the least WAL to replay, a snapshot
- * over the live folder (which a backup run may trim), and the least data to fetch.
+ * Returns the best combination of base backup and stream source for recovering to `time`. Prefers, in order: the newest
+ * stream, the least WAL to replay, a snapshot over the live folder (which a backup run may trim), and the least data to
+ * fetch.
  */
 function findSpan(spans: readonly ReplaySpan[], time: Date): ReplaySpan | undefined {
   const isLive = ({ state }: ReplaySpan): number => Number(state.source.kind === "live");
@@ -51,7 +52,8 @@ export function newestPoint(catalog: BackupCatalog, at?: Date): RestorePoint | u
   const spans = listSpans(catalog);
   const limit = at?.getTime() ?? Infinity;
   const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
-  // Prefer the link's time: a snapshot's own time is when it was stored, which is later than its data.
+  // Compare a base backup by its earliest recoverable time (`link.from`), if known. Its snapshot's time is when it was
+  // stored, which is later than its data.
   const single = catalog.bases.find(({ time, link }) => +time <= limit && +(link?.from ?? time) > reach);
   if (single) return baseOnlyPoint(single);
   const span = findSpan(spans, new Date(reach));

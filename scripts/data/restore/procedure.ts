@@ -120,8 +120,7 @@ export async function runRestore(
     await operations.cleanUp();
     const notProven = error instanceof VerificationFailed;
     if (notProven) found.problems.push(...error.problems);
-    // Keep a bad backup's files for inspection. Remove those of an interrupted rehearsal, which say nothing about the
-    // backup.
+    // Remove the files of a failed or interrupted rehearsal. Keep them for inspection if verification failed.
     if (request.mode === "rehearse" && step !== "remove" && !notProven)
       await operations.remove().catch(() => undefined);
     // If neither this run nor an earlier one renamed a volume, restart the stopped jobs on the old data.

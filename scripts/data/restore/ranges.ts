@@ -12,8 +12,8 @@ export interface BaseBackup extends RestorePoint {
 }
 
 /**
- * A stream snapshot or a stream's live folder. It is complete from the base backup whose run id is `base` up to
- * `until`.
+ * A source of streamed WAL and objects: a restic snapshot, or the live folder on a node. It holds every change from the
+ * base backup with run id `base` up to `until`.
  */
 export type StreamState = Omit<Replay, "to">;
 
@@ -37,8 +37,9 @@ export interface ReplaySpan extends RecoverableRange {
 }
 
 /**
- * Pairs each stream snapshot or live folder with its own base backup, and with the stream's later base backups. One
- * whose own base backup is missing yields no span.
+ * Lists the recoverable time spans. Each stream source (a snapshot or a live folder) yields one span for the base
+ * backup at which it starts, and one for each later base backup that it covers. It yields none if its starting base
+ * backup is missing.
  */
 export function listSpans({ bases, streams }: BackupCatalog): ReplaySpan[] {
   const linked = bases.flatMap((base) => (base.link ? [{ base, ...base.link }] : []));
@@ -60,8 +61,8 @@ export function listSpans({ bases, streams }: BackupCatalog): ReplaySpan[] {
 }
 
 /**
- * Returns the id of a stream's newest snapshot, to supply cluster snapshots. The live folder has none, and the base
- * backup's may be a day old.
+ * Returns the id of a backup stream's newest restic snapshot, from which a restore takes the cluster snapshots. The
+ * stream's live folder has no cluster snapshots, and those in the base backup may be a day old.
  */
 function newestSnapshot(streams: readonly StreamState[], of: string): string | undefined {
   return streams

@@ -12,8 +12,8 @@ export const RECORD_FOLDER = "backup";
 const POINT_FILE = "point.json";
 
 /**
- * Length of the backup ids that commands print. A shorter prefix may be ambiguous, which only the repository can
- * determine.
+ * Length of the backup ids that commands print. A shorter prefix may match several backups, so it must be resolved in
+ * the repository.
  */
 const SHORT_ID_DIGITS = 8;
 
@@ -54,7 +54,7 @@ export function writeRecordCommand(folder: string, { point, from }: Pick<Restore
 export const PRINT_RECORD = `if [ -f "$folder/${RECORD_FOLDER}/${POINT_FILE}" ] && [ -f "$folder/${RECORD_FOLDER}/manifest.json" ]; then echo "record $folder $(base64 -w 0 <"$folder/${RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 <"$folder/${RECORD_FOLDER}/manifest.json")"; fi`;
 
 /**
- * Parses a record that PRINT_RECORD printed.
+ * Parses a record that PRINT_RESTORE_RECORD_SHELL printed.
  * @param name the restoreName part of the folder's name
  * @param printed the text after the folder on the "record" line
  * @returns undefined if the record is unreadable or does not match the name. The caller then reads the repository

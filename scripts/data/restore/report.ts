@@ -36,8 +36,8 @@ export interface RestoreReport {
   /** Age of the recovery point when the restore began: the measured RPO. */
   readonly recoveryPointAgeSeconds: number | undefined;
   /**
-   * Maximum acceptable age of the newest recovery point: maxLag for the live stream, otherwise the backup interval plus
-   * one run's duration. Both get an extra minute.
+   * Maximum acceptable age of the newest recovery point: `maxLag` for the live backup stream, otherwise the backup
+   * interval plus one backup's duration. One minute is added in both cases.
    */
   readonly recoveryPointLimitSeconds: number | undefined;
   /** The measured RTO: time until the data is verified and, for an in-place restore, in use again. */

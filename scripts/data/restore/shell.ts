@@ -20,8 +20,8 @@ const SECRET_DELIMITER = "GVFX_END_OF_SECRET";
  * Wraps shell code in a complete script with error handling, secret files and cleanup.
  *
  * The script exits explicitly, so the sender may leave standard input open. Its containers are labelled with $gvfx_run:
- * the run's id (see withRunId in owner.ts), or a one-off id. If $gvfx_owner is set, the script fails unless the run
- * still holds the lock.
+ * the run's id (see prefixScriptWithRunId in owner.ts), or a one-off id. If $gvfx_owner is set, the script fails unless
+ * the run still holds the lock.
  * @param body runs with standard input from /dev/null, because the script itself arrives on standard input
  * @param secrets written to tmpfs, readable only by root, and removed on any exit
  * @param cleanUp runs on any exit

@@ -54,7 +54,10 @@ import {
 import { RESTORED_VOLUMES, type RestorePlan } from "./types";
 import { parseStreamMark, parseReplayEnd, scanWalScript } from "./wal-replay";
 
-/** A fetch is retried if a prune removed a pack, or the WAL receiver renamed its open segment, during the transfer. */
+/**
+ * Maximum attempts to fetch a backup. A transfer can fail if a restic prune removes a pack file, or the WAL receiver
+ * renames its open segment.
+ */
 const MAX_FETCH_ATTEMPTS = 2;
 
 type ByteProgressCallback = (count: number) => void;
@@ -119,7 +122,9 @@ export function sshOperations({
     parseHashes(await on(hashFilesScript(...args)));
   const { replay } = request.point;
 
-  /** Runs a script on another node, and extracts the tar archive that it prints on the target. */
+  /**
+   * Runs a script that prints a tar archive on another node, and extracts that archive on the restore's target node.
+   */
   function transfer(node: string, text: string, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
     return streamBetweenNodes(
       { from: machine(node), script: withRunId(owned, text), to: target, command: unpackCommand(into) },

@@ -17,21 +17,25 @@ export interface RestorePoint {
 export interface Replay {
   /** The stream's id. */
   readonly stream: string;
-  /** Run id of the base backup from which the source is complete. The restore point may use a later base backup. */
+  /**
+   * Run id of the base backup at which the source's WAL and objects start. The restore point may use a later base
+   * backup.
+   */
   readonly base: string;
   /** A stream snapshot in the base backup's repository, or the stream's folder on a node. */
   readonly source:
     { readonly kind: "snapshot"; readonly id: string } | { readonly kind: "live"; readonly node: string };
   /**
-   * Latest time that the source covered when the point was chosen. The corresponding LSN is read when the stream is
-   * fetched.
+   * Latest recoverable time in the source when the restore point was chosen. The corresponding LSN is read when the
+   * stream is fetched.
    */
   readonly until: Date;
   /** The recovery point: what was committed up to this time is restored. Not after `until`. */
   readonly to: Date;
   /**
-   * For a live source: id of the newest stream snapshot, which supplies the cluster snapshots.
-   * @default use the base backup's
+   * Id of the stream's newest restic snapshot, from which the cluster snapshots are taken when the source is a live
+   * folder.
+   * @default the base backup's cluster snapshots
    */
   readonly cluster?: string;
   /** Size of the source in bytes, for the disk space estimate. @default unknown */

@@ -1,7 +1,7 @@
 /**
- * Finds the WAL record at which a replay ends: the last commit up to the target time. Postgres' own
- * recovery_target_time fails when no commit follows the target, with the same error as for missing WAL. It also replays
- * what precedes the next commit, such as the removal of a dropped database's files.
+ * Finds the WAL record at which a replay ends: the last commit up to the target time. Postgres' recovery_target_time is
+ * not used, for two reasons. It fails when no commit follows the target, with the same error as for missing WAL. It
+ * also replays the records before the next commit, such as the removal of a dropped database's files.
  */
 import type { BackupManifest } from "../../../contracts/backup";
 import {
@@ -98,7 +98,7 @@ docker run --rm ${RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UT
 
 /**
  * Determines where recovery must stop.
- * @param lines output of scanWalScript
+ * @param lines output of buildScanWalScript
  * @throws VerificationFailed unless the WAL is continuous up to a commit after the target, or up to the stream's end
  */
 export function parseReplayEnd(

@@ -23,7 +23,8 @@ export interface BlockChecker {
 /** Below this data size, starting worker threads takes longer than the validation itself. */
 const MIN_BYTES_FOR_THREADS = 48 * 1024 * 1024;
 /**
- * More threads would not help: one thread decompresses a table, only about twice as fast as one thread validates it.
+ * Maximum number of validation threads. More would be idle: a single thread decompresses each table, only about twice
+ * as fast as one thread validates it.
  */
 const MAX_THREADS = 3;
 

@@ -93,8 +93,8 @@ class TableDiffer {
     const ids = new IdTable({ values: true, mostSlots: this.options.mostSlots });
     const digests = [new MultisetDigest(), new MultisetDigest()] as const;
     await this.comparePartition(ids, digests);
-    // The digests cover every document, so equal tables need no further passes. Those only identify differences, and a
-    // larger table needs more of them.
+    // The first pass computes digests of the whole table. The remaining id partitions, each of which rereads the table,
+    // are compared only if those digests differ.
     const isEqual = digests[0].hex() === digests[1].hex();
     if (!isEqual) while (ids.nextPartition()) await this.comparePartition(ids, undefined);
     const { table, added, removed, changed, samples } = this;

@@ -6,7 +6,8 @@ import { hash } from "node:crypto";
 
 const LANE_COUNT = 8;
 /**
- * Each lane is a double, which sums 32-bit words exactly up to 2^53, so carries are propagated only every 2^20 lines.
+ * Number of lines between carry propagations. The sum is stored as doubles, each of which adds 32-bit words exactly up
+ * to 2^53.
  */
 const LINES_PER_CARRY = 2 ** 20;
 const LANE_MODULUS = 2 ** 32;

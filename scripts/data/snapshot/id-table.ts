@@ -11,7 +11,10 @@
 const INITIAL_SLOTS = 2 ** 14;
 /** Maximum load factor. Above it, probe sequences become long. */
 const MAX_LOAD_FACTOR = 0.7;
-/** Holds 5.8 million ids in 64 MiB. That is one pass for 1 GiB of small documents (200 bytes each, 5.4 million). */
+/**
+ * Maximum capacity of the hash table: 5.8 million ids in 64 MiB. That covers 1 GiB of small documents (5.4 million of
+ * 200 bytes) in one pass.
+ */
 const MAX_SLOTS = 2 ** 23;
 
 export interface IdTableOptions {

@@ -2,7 +2,10 @@
 
 /** Upper bound on a valid line. A Convex document is at most 1 MiB, and its JSON can be six times as large. */
 export const MAX_LINE_BYTES = 16 * 1024 * 1024;
-/** Large enough to amortize the transfer to a worker thread, and small enough that a few blocks use little memory. */
+/**
+ * Size of a block of lines: large enough to amortize the transfer to a worker thread, and small enough that a few
+ * blocks use little memory.
+ */
 export const BLOCK_BYTES = 768 * 1024;
 const NEWLINE = 10;
 

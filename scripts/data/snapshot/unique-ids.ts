@@ -1,4 +1,7 @@
-/** Detects duplicate `_id`s within and across tables: first by fingerprint, then confirmed with the real ids. */
+/**
+ * Detects duplicate `_id`s within and across tables. Candidates are found by a 64-bit hash, and confirmed by comparing
+ * the full ids.
+ */
 import type { ArchiveMember } from "./archive";
 import { readMemberContents } from "./contents";
 import { IdFingerprint, IdTable } from "./id-table";

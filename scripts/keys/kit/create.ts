@@ -38,7 +38,8 @@ export async function collectKit(connection: Connection, now: Date): Promise<Kit
     );
   const cutover = await readCutover(connection);
   const revision = await readRevision();
-  // Terraform or cdktf run directly take no claim, so they may have changed the files meanwhile.
+  // Check that the files are unchanged: a direct run of Terraform or cdktf takes no claim, so it may have modified them
+  // meanwhile.
   if (!isDeepStrictEqual(files, readCompleteFiles(env)))
     throw incompleteKitError("the files changed while it was collected", "wait for the deploy, and repeat the command");
   return {

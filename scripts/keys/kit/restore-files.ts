@@ -20,7 +20,8 @@ export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () =
   if (conflicts.length > 0 && onConflict === "refuse") throw conflictError(conflicts);
 
   const stamp = now.toISOString().replace(/[-:]|\.\d+/g, "");
-  // Write files outside the working directory last: the environment must name them, and is restored by then.
+  // Write files outside the working directory last. Their paths must appear in the environment file, which may itself
+  // have to be restored first.
   files.sort((a, b) => Number(isAbsolute(a.path)) - Number(isAbsolute(b.path)));
   return files.map(({ path, content, found }) => {
     if (found === "same") return `unchanged  ${path}`;

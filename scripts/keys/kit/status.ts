@@ -56,7 +56,10 @@ function digestFiles(files: Kit["files"]): KitRecord["files"] {
   );
 }
 
-/** Hashes all secrets together. The random keys among them keep the digest from confirming a guess of a weak secret. */
+/**
+ * Hashes all secrets into one digest. Because the input includes random keys, the digest cannot be used to guess a weak
+ * secret.
+ */
 function digestSecrets(secrets: KitSecrets): string {
   const fields = Object.entries(secrets).flatMap(([path, values]) =>
     Object.entries(values).map((field) => JSON.stringify([path, ...field])),

@@ -31,7 +31,8 @@ export function createAclBootstrapClient(
     isManagementToken: async (token) => new NomadAcl(await endpoint(token)).hasManagementToken(),
     async resetIndex() {
       const { status, text } = await new NomadAcl(await endpoint("")).bootstrap();
-      // A successful response contains a token, so it is not printed. The rotation's last step deletes that token.
+      // A 200 response means that this request created a management token, so the body is not printed. The rotation's
+      // last step deletes that token.
       if (status === 200)
         throw new Error(
           "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +

@@ -108,7 +108,8 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             steps: [
               () => (keys.length > 0 ? planKeys() : []),
               () => (what.includes("certificates") ? planCertificateRotation(options) : []),
-              // Rotate these before the management token, which is needed to replace the cutover stack's tokens.
+              // Rotate the other ACL tokens before the management token, which is needed to replace the cutover stack's
+              // tokens.
               () =>
                 holders.length > 0
                   ? planTokenRotation(holders, {

@@ -17,7 +17,7 @@ export interface SharedKeysOptions {
   readonly deployer: Deployer;
   readonly file: RotationFile;
   readonly say: (line: string) => void;
-  /** Only write the next step to the file; a pull request deploys it. @default false */
+  /** Whether to only write the next step to the rotation file, so that a pull request can deploy it. @default false */
   readonly writeOnly?: boolean;
   /** Called after each deploy, because the CA may have changed. @default no-op */
   readonly deployed?: () => Promise<void>;

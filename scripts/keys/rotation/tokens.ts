@@ -81,7 +81,10 @@ export interface TokenOptions {
   readonly say: (line: string) => void;
   /** Returns whether the legacy worker holds the worker lease, with the token that would be revoked. */
   readonly legacyHolds: () => Promise<boolean>;
-  /** Receives the cutover operator's new Consul token, because this command may hold its claim with the revoked one. */
+  /**
+   * Receives the cutover operator's new Consul token. This command may have taken its claim with the old token, which
+   * is now revoked.
+   */
   readonly onOperatorToken: (token: string) => void;
 }
 

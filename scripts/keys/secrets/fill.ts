@@ -61,7 +61,7 @@ export async function fillMissingSecrets(env: Environment, store: SecretStore, a
 }
 
 /**
- * Overwrites secrets, and those derived from them; each path once.
+ * Overwrites secrets and the secrets derived from them, writing each path once.
  * @returns fields that were written, in the order of the catalog
  */
 export async function putSecrets(
@@ -83,7 +83,8 @@ export async function putSecrets(
   refuseDeleted([...computeSecretsState(env, paths).deletedPaths].filter(([path]) => derivedOnly(path)));
   const changed = [...new Set(written.map((secret) => secret.path))];
   for (const path of changed) requireReadable(env, path, paths.get(path));
-  // Derived values last: after an interruption, `secrets init` computes them from what was stored.
+  // Write derived secrets last: after an interruption, `secrets init` can recompute them from the stored source
+  // secrets.
   changed.sort((a, b) => Number(derivedOnly(a)) - Number(derivedOnly(b)));
   for (const [index, path] of changed.entries()) {
     const fields = Object.fromEntries(

@@ -1,4 +1,4 @@
-/** `gvfx secrets rotate` and `restart`. */
+/** Defines `gvfx secrets rotate` and `gvfx secrets restart`. */
 import type { Command } from "commander";
 import type { Secret } from "../../../contracts/secrets";
 import { JOBS, type JobName } from "../../../contracts/services";

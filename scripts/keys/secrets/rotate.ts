@@ -235,8 +235,8 @@ const listJobs = (replicas: readonly Replica[]): JobName[] =>
   RESTART_ORDER.filter((job) => replicas.some((replica) => replica.job === job));
 
 /**
- * Restarts one replica of each job per round. If jobs share a secret, a client can therefore reach a server with the
- * same value in every round but the last.
+ * Restarts jobs in rounds, one replica of each job per round. After a shared secret has changed, old and restarted
+ * clients can therefore each reach a server with a matching value, in every round but the last.
  */
 class RollingRestart {
   private readonly replicas: Replica[] = [];
@@ -310,8 +310,7 @@ async function replaceReplica(job: JobName, id: string, count: number, restarter
 }
 
 /**
- * Restarts the worker. If it held the lease, it releases it on stopping, and this waits until the replacement has
- * acquired it.
+ * Restarts a worker replica. If that replica held the worker lease, waits until its replacement has acquired the lease.
  */
 async function handOverWorker(id: string, count: number, restarter: Restarter): Promise<number> {
   const held = (await restarter.leaseHolder()) === id;

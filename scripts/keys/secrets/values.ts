@@ -44,7 +44,8 @@ const DERIVATIONS: Readonly<Record<string, Derivation>> = {
     of: ["INSTANCE_SECRET"],
     make: (env, { INSTANCE_SECRET }) =>
       computeAdminKey(env.dataPlane.convexInstance, parseInstanceSecret(INSTANCE_SECRET)),
-    // Decrypt the key instead of comparing it: each key contains its creation time, so two from the same secret differ.
+    // Verify the stored admin key by decrypting it. A newly derived key would never be equal, because each key contains
+    // its creation time.
     fits: (value, env, { INSTANCE_SECRET }) =>
       decryptAdminKey(value, parseInstanceSecret(INSTANCE_SECRET))?.instance === env.dataPlane.convexInstance,
   },

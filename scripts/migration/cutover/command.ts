@@ -71,8 +71,8 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     open(connection, { say, signal });
 
   /**
-   * Describes which worker runs and where traffic goes. Uses a new abort signal, because an interrupt has already
-   * aborted the command's.
+   * Describes which worker runs and where traffic goes. Uses a new abort signal, because the command's own signal is
+   * already aborted after an interrupt.
    */
   const now = ({ connection }: CommandContext): Promise<string> => {
     const { settings, world } = open(connection, {

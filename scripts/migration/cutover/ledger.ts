@@ -9,7 +9,7 @@ export interface Ledger {
   entries(): Promise<readonly LedgerEntry[]>;
   /**
    * Appends an entry, and resolves once it is stored.
-   * @throws LedgerMoved if another operator has appended an entry since `after`
+   * @throws LedgerConflictError if another operator has appended an entry since `after`
    */
   append(after: LedgerHead, body: EntryBody): Promise<LedgerEntry>;
   /** Acquires the ledger's lock, or returns its current holder. The lock expires if the holding process dies. */

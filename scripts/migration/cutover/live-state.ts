@@ -44,7 +44,7 @@ export async function isReverted(world: Pick<CutoverWorld, "switches">, finished
 
 /**
  * Checks that a finished cutover or rollback is still in effect.
- * @returns a warning if the switches point to the other side, or cannot be read
+ * @returns a warning if the worker-owner or traffic key in Consul points to the other side, or cannot be read
  */
 export async function warnIfReverted(
   world: () => Pick<CutoverWorld, "switches">,

@@ -18,8 +18,8 @@ const LOCK_PATH = `${CUTOVER_VARIABLES}/lock`;
 /** Returns the variable path of a ledger entry. The number is padded to six digits, so that paths sort numerically. */
 const entryPath = (number: number): string => `${ENTRY_PATH_PREFIX}/${String(number).padStart(6, "0")}`;
 /**
- * The lock's TTL outlasts a leader election or a short outage of the operator's network. A dead process's lock is freed
- * after twice the TTL plus `LOCK_DELAY`.
+ * TTL of the ledger's lock. It outlasts a leader election or a short outage of the operator's network. A dead process's
+ * lock is freed after twice the TTL plus `LOCK_DELAY`.
  */
 const LOCK_TTL = Duration.seconds(30);
 /**

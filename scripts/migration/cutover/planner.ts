@@ -31,8 +31,8 @@ export interface PlanInputs {
   /** Whether a rollback also undoes the data move. */
   readonly data?: boolean;
   /**
-   * Whether the worker or the traffic has been switched back outside the ledger. If so, a finished procedure is planned
-   * again.
+   * Whether the worker or the traffic has been switched back without a ledger entry. If so, a finished cutover or
+   * rollback may be planned again.
    */
   readonly reverted?: boolean;
   /** The current time, as an ISO 8601 timestamp. */
@@ -127,10 +127,10 @@ function findPlanProblems(inputs: PlanInputs, state: LedgerState): string[] {
 }
 
 /**
- * Returns the steps that a resumed run must execute. These are the first step (the preflight of a cutover) and all
- * steps after the last completed change, including checks that passed, whose results may be hours old. If a run was
- * killed during a change, the run resumes at that change and skips the checks before it: with the legacy worker partly
- * stopped, they would wait for rows that nothing writes.
+ * Returns the steps that a resumed run must execute: the first step (a cutover's preflight), and all steps after the
+ * last completed change step. Check steps among them are repeated even if they passed, because their results may be
+ * hours old. If a run was killed during a change step, it resumes at that step and skips the preceding checks: with the
+ * legacy worker partly stopped, they would wait for rows that nothing writes.
  */
 function remainingSteps(
   all: readonly PlannedStep[],

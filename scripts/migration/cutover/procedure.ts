@@ -1,6 +1,6 @@
 /**
  * Executes a cutover or rollback plan with the procedure runner. All state is in the ledger and on the machines, so the
- * same command resumes after being killed at any point. The plan and the gates make all decisions.
+ * same command resumes after being killed at any point.
  */
 import { Interrupted } from "../../command/errors";
 import type { Outcome } from "../../command/outcome";
@@ -62,7 +62,7 @@ class CutoverStopped extends Error {
 
 /**
  * Executes a cutover or rollback plan, and returns how the run ended.
- * @throws LedgerMoved if the lock was lost and another process wrote to the ledger
+ * @throws LedgerConflictError if the lock was lost and another process wrote to the ledger
  * @throws Error if the ledger is unreachable. The last step may not be recorded; rerunning the command repeats it
  */
 export async function runCutover<World>(options: ExecutionOptions<World>): Promise<ExecutionResult> {

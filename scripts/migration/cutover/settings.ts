@@ -9,8 +9,8 @@ import { leaseCommandHints } from "../../worker/lease-access";
 import { FAILOVER_BUDGET } from "./watch-progress";
 
 /**
- * Number of summary intervals without an entry before the guardian counts as silent. A restart of the guardian can skip
- * one.
+ * Number of the guardian's summary intervals that may pass without a ledger entry before it counts as down. A restart
+ * of the guardian can skip one summary.
  */
 const MAX_MISSED_SUMMARIES = 3;
 /**
@@ -31,8 +31,8 @@ export interface CutoverSettings {
   /** Names of the rollback triggers. */
   readonly triggers: readonly string[];
   /**
-   * How long a trigger may stay inconclusive before it is considered to have no data. Its window would have filled by
-   * then, even after a failover.
+   * How long a rollback trigger may stay inconclusive before it is considered to have no data. By then, its measurement
+   * window would have filled, even after a worker failover.
    */
   readonly triggerVerdictTimeout: Duration;
   /** Longest planned downtime of one step that stops or starts a worker. */

@@ -15,8 +15,8 @@ export interface LedgerState {
   /** Whether the latest plan ran to completion. */
   readonly finished: boolean;
   /**
-   * Steps that passed or were accepted since the current cutover or rollback began, across all of its plans. A plan
-   * that resumes it skips the changes among them.
+   * Steps that passed or were accepted since the current cutover or rollback began, across all of its plans. A resumed
+   * run skips the change steps in this set.
    */
   readonly passed: ReadonlySet<string>;
   /** Steps that passed or were accepted under the latest plan only. */
@@ -24,15 +24,18 @@ export interface LedgerState {
   /** Steps of the latest plan that started but have no result, as when their process was killed. */
   readonly interruptedInPlan: ReadonlySet<string>;
   /**
-   * Steps that started but have no result, across all plans of the current cutover or rollback. A plan that resumes it
-   * may find their changes partly applied.
+   * Steps that started but have no result, across all plans of the current cutover or rollback. Their changes may be
+   * partly applied.
    */
   readonly interrupted: ReadonlySet<string>;
   /** The gate or trigger that stopped the cutover, or undefined if none did. */
   readonly stop: StopReason | undefined;
   /** Forward steps started since the last finished rollback. A rollback may have to revert their changes. */
   readonly startedForwardSteps: ReadonlySet<string>;
-  /** Each step's latest facts since the forward cutover began. A rollback can still read the forward steps' facts. */
+  /**
+   * The values that each step last recorded since the forward cutover began. A rollback can still read those of the
+   * forward steps.
+   */
   readonly facts: ReadonlyMap<string, StepFacts>;
 }
 
@@ -51,7 +54,8 @@ export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
       case "plan":
         if (plan?.direction !== body.plan.direction || finished) {
           [passed, interrupted] = [new Set(), new Set()];
-          // A new cutover discards the previous one's facts, so that its watch period starts from zero.
+          // A new cutover discards the values that the previous cutover's steps recorded, so that its watch period
+          // starts from zero.
           if (body.plan.direction === "forward") facts.clear();
         }
         ({ plan } = body);

@@ -16,7 +16,10 @@ export type StepKind = "check" | "change";
 
 export type StepOutcome = Outcome & { readonly facts?: StepFacts };
 
-/** Marks the outcome of a change step that changed nothing, so that the step does not keep the cutover's claim held. */
+/**
+ * Marks a step's outcome as having changed nothing, so that the step does not count towards a half-done cutover, which
+ * keeps its claim.
+ */
 export const markUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
 
 export interface Step<World, Id extends string = string> extends StepText {

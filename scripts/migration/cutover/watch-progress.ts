@@ -16,7 +16,10 @@ const MISSING_VERDICT = { verdict: "inconclusive", reason: "the guardian has rec
 
 /** The state of the cutover's watch. Timestamps are milliseconds since the epoch. */
 export interface WatchProgress {
-  /** Time during which ingestion and every trigger passed, since the failover budget was last exceeded. */
+  /**
+   * Time during which ingestion and every rollback trigger passed, since worker downtime last exceeded
+   * `FAILOVER_BUDGET`.
+   */
   readonly healthyMs: number;
   /** The last time the failover budget was exceeded. */
   readonly breach:
@@ -89,9 +92,9 @@ export function measureWatch(
 }
 
 /**
- * Returns how much of a span an entry's verdict covers. Only a following entry proves that the guardian kept running.
- * It may have been down before a restart or after its newest entry, so there a verdict counts for at most the failover
- * budget.
+ * Returns the milliseconds of a time span for which a guardian entry's verdict is valid. That is the whole span if the
+ * guardian wrote the next entry without restarting. Otherwise the guardian may have been down, so the verdict expires
+ * after `FAILOVER_BUDGET`.
  */
 function monitoredMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: TimeSpan): number {
   if (next && next.kind !== "start") return to - from;

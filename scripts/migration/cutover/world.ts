@@ -115,7 +115,7 @@ export interface CutoverWorld {
   readonly lease: WorkerLease;
   switches(): Promise<CutoverSwitches>;
   /**
-   * Sets a switch in Consul, by check-and-set against the value just read.
+   * Sets the "traffic" or "sections" key in Consul, by check-and-set against the value just read.
    * @throws Error if another client changed it in between
    */
   setSwitch(name: "traffic" | "sections", to: string): Promise<void>;

@@ -114,7 +114,8 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       if (!json) logError(`Stopped: ${runOptions.signal.aborted ? "interrupted" : explainConvexError(error)}`);
       printStatus(error);
       if (runOptions.signal.aborted) return EXIT.interrupted;
-      // A conflicting claim is not a failed check of the move: it keeps exit code 2, as in earlier releases.
+      // If another procedure's claim blocks the move, exit with code 2 (error), as earlier releases did, because no
+      // check has failed.
       return error instanceof UserError && error.options.problems ? EXIT.failed : EXIT.error;
     }
     printStatus();

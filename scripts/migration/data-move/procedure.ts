@@ -62,8 +62,8 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     downtime: allowedDowntime(step, context, step.id),
     async run(scope) {
       if (step.id === "preflight") {
-        // The preflight runs twice. The first run needs no claim, so it reports Consul problems together with all
-        // others. The second is authoritative, because the claim excludes concurrent changes.
+        // Run the preflight twice. The first run precedes the claim, so that an unreachable Consul is reported together
+        // with all other problems. The second run is authoritative, because the claim then excludes concurrent changes.
         await step.run({ ...context, say: () => undefined });
         await requireClaim(scope);
       }
@@ -80,14 +80,16 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     journal: {
       isDone(step) {
         const journalState = replayJournal(journal.entries());
-        // A move that has changed nothing has released its claim, so its preflight results may be stale.
+        // Repeat the preflight if only read-only steps have run: such a move has released its claim, so the results may
+        // be stale.
         return journalState.done.has(step) && !(step === "preflight" && hasOnlyRunReadOnlySteps(journalState));
       },
       recordStart: (step) => journal.append({ event: "begin", step }),
       recordResult: (step, facts) => journal.append({ event: "done", step, facts }),
       recordFailure(step, { message }) {
         journal.append({ event: "failed", step, message });
-        // Nothing was changed, so there is nothing to resume: the next command begins a new move.
+        // A move that failed in its preflight changed nothing, so mark it as undone: the next command then begins a new
+        // move.
         if (hasOnlyRunPreflight(replayJournal(journal.entries()))) journal.append({ event: "undone" });
       },
     },
@@ -166,7 +168,8 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
       title: `undo: ${step.title}`,
       downtime: step.undoAfterRestart ? undefined : allowedDowntime(step, context, `undo ${step.id}`),
       async run() {
-        // Legacy has restarted since the preconditions were checked, and the worker may have been handed over.
+        // Check again that legacy owns the worker: its processes have restarted since the first check, and the worker
+        // may have been handed over to Nomad.
         if (step.undoAfterRestart) await requireLegacyOwner(world, settings);
         return (await step.undo?.(context)) === "left" ? { left: true } : {};
       },

@@ -4,7 +4,10 @@ import { MOVE_STEPS } from "./plan";
 import type { StepTime } from "./step";
 import type { KillSwitch } from "../../systems/app/trading";
 
-/** Journal id of the step that halts trading again, at the start of an undo after the thaw. */
+/**
+ * Journal id of the step that halts trading again when a move is undone after the legacy processes have restarted (the
+ * thaw phase).
+ */
 export const HALT_AGAIN_STEP = "halt-again";
 
 export type MoveState = "open" | "undoing" | "undone" | "finished";

@@ -47,13 +47,13 @@ export function moveStatus(
   const journalState = replayJournal(entries);
   const { state, done, begun, undone, times, failure } = journalState;
   const freeze = freezeTimes(times);
-  // When an undo reverts a halt or a stop, that period ends at the undo step's completion.
+  // If the move is undone, the trading halt and the process stop each end when the corresponding undo step completes.
   const undoneAt = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-done" && entry.step === step)?.at;
   const undoBegan = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-begin" && entry.step === step)?.at;
-  // An undo after the thaw halts trading and stops the processes a second time. That halt counts from the completion of
-  // its step.
+  // An undo after the thaw phase halts trading and stops the processes a second time. The second halt is measured from
+  // the completion of `UNDO_TRADING_HALT_STEP`.
   const again = { halted: undoneAt(HALT_AGAIN_STEP), stopped: undoBegan("start") };
   const from = { halted: again.halted ?? freeze.halted, stopped: again.stopped ?? freeze.stopped };
   const until = {

@@ -109,7 +109,7 @@ export interface AppSource {
    * @throws Error if the pinned revision is not available
    */
   check(): Promise<void>;
-  /** Writes the files that `ConvexSide.deploy` needs to a folder, replacing those of an earlier attempt. */
+  /** Writes the files that `ConvexAdminClient.deploy` needs to a folder, replacing those of an earlier attempt. */
   place(folder: string): Promise<void>;
 }
 

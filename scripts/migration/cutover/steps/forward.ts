@@ -186,7 +186,8 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       look: [commands.status, commands.seeLegacyWorker],
       otherwise: [commands.run, orRollBack],
       async perform(context) {
-        // The final checks belong to this step, because a run that was killed here resumes without repeating the watch.
+        // Recheck the traffic, the worker and its data before retiring legacy, because a run that was killed in this
+        // step resumes without repeating the watch step.
         await context.world.recordWatch("none");
         const serving = await checkTrafficReaches(context, "nomad", settings);
         const ready = serving.verdict === "pass" ? await checkWorkerAndData(context, settings) : serving;
@@ -283,8 +284,8 @@ async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSe
 }
 
 /**
- * Time allowed for a switch to take effect. Nomad first renders the changed Consul key into the gateway's file, and the
- * gateway applies it within two seconds (constructs/gateway/switches.ts). Both are slower on a busy node.
+ * Time allowed for a traffic switch to take effect. Nomad first renders the changed Consul key into the gateway's file,
+ * and the gateway applies it within two seconds (constructs/gateway/switches.ts). Both are slower on a busy node.
  */
 const SWITCH_TIMEOUT_MS = 15_000;
 const POLL_INTERVAL_MS = 500;

@@ -44,7 +44,8 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       otherwise: ["Check its log on the legacy host.", commands.rollBack],
       downtime: settings.handoverDowntime,
       async perform({ world, signal }) {
-        // Set the owner before starting the worker, which could otherwise run at the same time as Nomad's.
+        // Assign the worker to legacy in Consul before starting the legacy worker, which could otherwise run at the
+        // same time as Nomad's.
         await world.lease.assign("legacy");
         await world.legacy.start("worker");
         const { running, ours, underLease } = await world.legacy.worker();

@@ -17,7 +17,7 @@ const RECHECK_INTERVAL_MS = 10_000;
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
 export async function checkWorkerAndData({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
-  // The data check takes 15 s, so it runs first and the worker check's result is current.
+  // Run the 15 s data check first, so that the worker check's result is still current at the end.
   const data = await world.freshData(signal);
   const worker = judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings);
   if (worker.verdict !== "pass") return worker;
@@ -42,7 +42,7 @@ export async function runWatch(context: Context, settings: CutoverSettings): Pro
     const guardian = computeGuardianStatus(entries, { now: new Date(now), silentAfter, triggers });
     const { wellSince } = guardian;
     if (wellSince === undefined) return unhealthyGuardianOutcome(guardian, settings);
-    // A failed trigger or a silent guardian restarts the watch.
+    // Count healthy time only since the last failed rollback trigger or gap in the guardian's entries.
     const from = Math.max(Date.parse(since), Date.parse(wellSince));
     const progress = measureWatch(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
@@ -58,7 +58,8 @@ export async function runWatch(context: Context, settings: CutoverSettings): Pro
           ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}`),
           facts: { since, wellSince },
         };
-      // A failover may have begun since the guardian's last check, so retry within the failover budget.
+      // A worker failover may have begun since the guardian's last check, so retry until the tolerated downtime
+      // (`FAILOVER_BUDGET`) has elapsed.
       unconfirmedSince ??= now;
       if (now - unconfirmedSince > FAILOVER_BUDGET.milliseconds) return trading;
       waitingFor = "the direct check of the worker and its data";
@@ -100,8 +101,8 @@ function findStopOutcome(
       "the guardian is from an older release and does not record whether the worker runs, so the time watched so far does not count",
       `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
     );
-  // A failover budget breach from before this run only restarts the watch. The guardian gets one more budget to observe
-  // the operator's fix.
+  // Stop if the worker's downtime exceeded `FAILOVER_BUDGET` during this run. An outage from before this run stops the
+  // watch only if the guardian reports no recovery within another `FAILOVER_BUDGET`.
   if (breach && (breach.at >= began || (!breach.recovered && now - began > FAILOVER_BUDGET.milliseconds)))
     return (breach.verdict === "fail" ? fail : inconclusive)(
       `no running worker with fresh data for more than the failover budget (${FAILOVER_BUDGET_TEXT}): ${breach.reason}`,

@@ -144,8 +144,8 @@ function judgeSettings(differences: readonly SettingDifference[]): Outcome {
 }
 
 /**
- * Checks that workers and their exchange connections are visible on every machine. The single-worker gate needs this,
- * but runs only after the legacy worker has been stopped.
+ * Checks that worker processes and their exchange connections can be listed on every machine. The later check for a
+ * single worker needs this, and would otherwise fail only after the legacy worker has been stopped.
  */
 function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): Outcome {
   const withoutSocketCount = seen
@@ -162,8 +162,8 @@ function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): Outcome {
 }
 
 /**
- * Checks that `egress.addresses` includes legacy's public address. Legacy is trading, so a list without its address
- * cannot match the exchange's allowlist.
+ * Checks that `egress.addresses` includes legacy's public address. The exchange accepts legacy's requests, so that
+ * address is on the API key's allowlist, and a list without it must be wrong.
  */
 function judgeLegacyAddress(addresses: readonly string[], legacy: string | undefined): Outcome {
   if (!legacy)

@@ -24,7 +24,7 @@ export function workerListScript(exchange: readonly string[]): string {
 }
 
 /**
- * Parses the output of `workerListScript`. A worker's child processes count as part of that worker.
+ * Parses the output of `buildListWorkersScript`. A worker's child processes count as part of that worker.
  * @param machine the machine's name, used in messages
  * @throws Error if the machine hides processes, or a worker's side cannot be determined
  */

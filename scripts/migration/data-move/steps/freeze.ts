@@ -121,8 +121,8 @@ export async function restoreKillSwitch({
   const emergency = stopSince();
   await waitForHealthyApi(world, signal);
   const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
-  // A `gvfx trading halt` issued during the move exists only in Consul, so apply it now. A switch that was enabled
-  // earlier for another reason is restored below.
+  // A `gvfx trading halt` issued during the move exists only in Consul, so apply it to the kill switch now. A kill
+  // switch that was enabled earlier for another reason is restored below.
   if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled && !emergency))) {
     for (const agent of noted.agents)
       await world.api.setKillSwitch(agent, { enabled: true, reason: formatSwitchReason(halt) });

@@ -142,7 +142,8 @@ export async function runPreflight({
             `Fix: check on that host: curl ${settings.convexUrl}/version; ` +
             `use an address instead of a name if it cannot resolve Consul's names`,
         );
-      // Only a preliminary check: that the URL leads to the platform's Convex can be proven only after the import.
+      // Check only that the legacy host can reach the URL. Whether the URL leads to the platform's Convex can be
+      // verified only after the import.
       else await requireHostReachesTarget({ world, settings }, false);
     }),
   ]);

@@ -27,8 +27,8 @@ export function isLegacyConvexUrl(url: string, { sourceUrl, hostAddress }: MoveS
 export interface EnabledTimescaleFlag {
   readonly key: string;
   /**
-   * The running processes that have the flag enabled although no env file enables it: it came from a systemd unit, a
-   * shell, or an earlier version of a file. Empty if an env file enables it.
+   * The running processes that have the `TIMESCALE_*` flag enabled although no env file enables it: the value came from
+   * a systemd unit, a shell, or an earlier version of a file. Empty if an env file enables the flag.
    */
   readonly onlyOf: readonly WriterProcess[];
 }

@@ -129,8 +129,8 @@ export const switchUrlStep: Step<"switch"> = {
           database === undefined
             ? undefined
             : await world.timescale?.targetUrl().catch((error: Error) => {
-                // A secret store outage must not delay legacy's restart. This check is repeated before the database is
-                // emptied.
+                // Only warn, because a secret store outage must not delay legacy's restart. TIMESCALE_URL is checked
+                // again before the platform's database is emptied.
                 say(
                   `whether ${path} on the legacy host names the platform's database in ${TIMESCALE_URL_VARIABLE} could not be checked (${error.message}): check it manually`,
                 );
@@ -264,7 +264,8 @@ export const verifyWritesStep: Step<"writing"> = {
   async run({ world, fact, settings, signal }) {
     const { counts, newestRun } = fact("quiet");
     if (!fact("preflight").running.includes("worker")) return { run: null };
-    // Compare with the newest imported run, not the local time: both timestamps then come from the legacy host's clock.
+    // Detect a new ingestion run by comparing it with the newest imported run instead of the local time, so that both
+    // timestamps come from the legacy host's clock.
     const isNew = (run: string | undefined): run is string => run !== undefined && run > (newestRun ?? "");
     const run = await pollUntil(() => world.target.newestRun(), isNew, {
       ms: settings.writesWithin.milliseconds,

@@ -1,4 +1,4 @@
-/** Implements `ConvexSide` with the functions behind the `gvfx data` commands. */
+/** Implements `ConvexAdminClient` with the functions behind the `gvfx data` commands. */
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
