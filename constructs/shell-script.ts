@@ -6,7 +6,7 @@ import { SOURCE_ROOT } from "../environments/source-root";
 const PLACEHOLDER = /@@([A-Z][A-Z0-9_]*)@@/g;
 const COMMENT_LINE = /^[ \t]*#(?: .*)?\n/gm;
 
-/** Removes whole-line comments, so that editing one restarts no job. A shebang stays. */
+/** Removes a shell script's whole-line comments, except the shebang, so that editing a comment restarts no job. */
 export function stripShellComments(source: string): string {
   return source.replace(COMMENT_LINE, "");
 }

@@ -21,8 +21,8 @@ const FALSE_VALUES = ["", "0", "false", "no", "off"];
 export const isOn = (value: string | undefined): boolean => !FALSE_VALUES.includes((value ?? "").trim().toLowerCase());
 
 /**
- * Returns whether the app, as the platform runs it, stores the data that `key` controls in Postgres.
- * @param tuning the API's or the worker's tuning; validation ensures that they agree on these switches
+ * Returns whether the app stores a kind of data in Postgres, according to the STORE_SWITCHES variable `key`.
+ * @param tuning the API's or the worker's tuning; validation ensures that both set these variables identically
  */
 export const inPostgres = (tuning: Readonly<Record<string, string>>, key: StoreSwitch): boolean =>
   isOn(tuning[key] ?? "true");

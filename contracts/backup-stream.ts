@@ -33,7 +33,7 @@ export const STREAM_FILES = {
   objectsUntil: "objects-until",
   /** File with the StreamMark (the newest recovery point), written by the WAL receiver. */
   mark: "mark.json",
-  /** File with the run id of the base backup since which the stream is complete. Written by gvfx-backup. */
+  /** File with the run id of the base backup from which the stream continues without a gap. Written by gvfx-backup. */
   base: "base",
   /** File with a one-line reason why the stream cannot continue. Written by the WAL receiver. */
   ended: "ended",
@@ -42,6 +42,7 @@ export const STREAM_FILES = {
 const time = z.iso.datetime();
 const lsn = z.string().regex(/^[0-9A-F]{1,8}\/[0-9A-F]{1,8}$/);
 
+/** Schema of stream.json, which identifies a backup stream and the WAL position at which it starts. */
 export const streamIdentitySchema = z.object({
   version: z.literal(1),
   /** The stream's start time in UTC, as YYYYMMDDHHMMSS. */
@@ -53,7 +54,7 @@ export const streamIdentitySchema = z.object({
 });
 export type StreamIdentity = z.infer<typeof streamIdentitySchema>;
 
-/** Schema of a stream's mark, which is its newest recovery point. */
+/** Schema of mark.json, which holds a backup stream's newest recovery point. */
 export const streamMarkSchema = z.object({
   /**
    * Recovery point, on the data node's clock. Every transaction committed before it is in `wal`, and every object
@@ -77,8 +78,8 @@ export const mirroredObjectSchema = z.object({
 export type MirroredObject = z.infer<typeof mirroredObjectSchema>;
 
 /**
- * restic tag of a stream snapshot: a copy of a stream's folder, complete since its base backup. Stream snapshots do not
- * have SNAPSHOT_TAG.
+ * restic tag of a stream snapshot: a copy of a stream's folder, with all WAL and objects since its base backup. Stream
+ * snapshots do not have SNAPSHOT_TAG.
  */
 export const STREAM_SNAPSHOT_TAG = "gvfx-stream";
 
@@ -95,20 +96,21 @@ export const STREAM_SNAPSHOT_PATHS = {
  * in S3 gets a new id. A base backup without a `stream:` tag restores only a single point in time.
  */
 export const TAG_PREFIXES = {
-  /** On a base backup: its run id. */
+  /** Tag prefix for the id of the backup run that made a base backup. */
   run: "run:",
-  /** On base backups and stream snapshots: the stream's id. */
+  /** Tag prefix for the stream's id, on both base backups and stream snapshots. */
   stream: "stream:",
-  /** On a base backup: the earliest time that can be restored from it and its stream. */
+  /** Tag prefix for the earliest time that can be restored from a base backup and its stream. */
   from: "from:",
-  /** On a stream snapshot: the run id of its base backup. */
+  /** Tag prefix for the run id of the base backup that a stream snapshot continues. */
   base: "base:",
-  /** On a stream snapshot: its newest recovery point. */
+  /** Tag prefix for a stream snapshot's newest recovery point. */
   until: "until:",
 } as const;
 
 /** Nomad variable that gvfx-backup-stream writes every STREAM_REPORT_SECONDS. */
 export const STREAM_STATUS_VARIABLE = "gvfx/backup/stream";
+/** Interval at which gvfx-backup-stream writes its status to STREAM_STATUS_VARIABLE. */
 export const STREAM_REPORT_SECONDS = 10;
 
 /** Items of the Nomad variable STREAM_STATUS_VARIABLE. Times are ISO 8601. */

@@ -9,7 +9,9 @@ import * as z from "zod";
  * `<volumesRoot>/gvfx-backup/restic`.
  */
 export const BACKUP_MOUNT = "/backups";
+/** Name of the restic repository's folder in the backup volume. */
 export const REPOSITORY_FOLDER = "restic";
+/** Path of the restic repository inside the backup job's containers. */
 export const LOCAL_REPOSITORY = `${BACKUP_MOUNT}/${REPOSITORY_FOLDER}`;
 
 /** restic tag of every base backup. The snapshot's restic host name is the Nomad namespace. */
@@ -20,9 +22,9 @@ export const SNAPSHOT_TAG = "gvfx";
  * lack these tags.
  */
 export const BASE_TAG_PREFIXES = {
-  /** The manifest's `startedAt`. */
+  /** Tag prefix for the backup's start time (`startedAt` in its manifest). */
   started: "started:",
-  /** Postgres's system identifier. */
+  /** Tag prefix for the Postgres cluster's system identifier. */
   system: "system:",
 } as const;
 
@@ -46,6 +48,7 @@ export const BACKUP_PATHS = {
   manifest: `${RUN_FOLDER}/manifest.json`,
 } as const;
 
+/** The systems whose own snapshots a backup can include. */
 export const CLUSTER_SNAPSHOTS = ["nomad", "consul", "vault"] as const;
 export type ClusterSnapshot = (typeof CLUSTER_SNAPSHOTS)[number];
 
@@ -116,6 +119,7 @@ export const backupManifestSchema = z.object({
 });
 export type BackupManifest = z.infer<typeof backupManifestSchema>;
 
+/** Schema of one line of objects.jsonl, which describes a backed-up MinIO object. */
 export const inventoryLineSchema = z.object({
   bucket: z.string(),
   key: z.string(),
@@ -164,13 +168,13 @@ export interface BackupStatus {
   /** Id of the restic repository that the latest successful run wrote to. */
   readonly repository?: string;
   /**
-   * The data node at the time of the latest successful run. If the environment now names another data node, backups use
-   * another volume too.
+   * Name of the data node at the time of the latest successful backup run. If the data node has changed since, backups
+   * have moved to another node's volume too.
    */
   readonly dataNode?: string;
   /** Node whose volume holds `repository`. Equals `dataNode` while only one app node is left. */
   readonly node?: string;
-  /** The repository that each node is expected to have: `NODE=ID`, separated by spaces. */
+  /** The id of the restic repository that each node is expected to have, as `NODE=ID` pairs separated by spaces. */
   readonly repositories?: string;
   /** Time of the newest base backup. */
   readonly base?: string;

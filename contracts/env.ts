@@ -6,6 +6,7 @@ import { ENV_CATALOG } from "./env-catalog";
 import { ENV_RANGES } from "./env-ranges";
 import type { AppService } from "./services";
 
+/** Value type of an environment variable in the app's contract. */
 export type EnvKind = "string" | "url" | "int" | "number" | "boolean" | "csv" | "enum";
 type CatalogEntry = (typeof ENV_CATALOG)[number];
 
@@ -40,6 +41,7 @@ export type EnvSource =
   /** Read from a Nomad variable by the task's template. */
   | { readonly from: "variable"; readonly path: string; readonly value: string };
 
+/** A job's environment variables: the source of each value, by variable name. */
 export type EnvSpec = Readonly<Record<string, EnvSource>>;
 
 /**
@@ -59,7 +61,7 @@ export const FORBIDDEN_KEYS: Readonly<Record<string, string>> = {
   NEXT_PUBLIC_API_TOKEN: "Next.js inlines it into what browsers download; the frontend's server adds API_TOKEN itself",
 };
 
-/** Switches that the app refuses when NODE_ENV is production. */
+/** Environment variables that the app refuses to have enabled when NODE_ENV is production. */
 export const REFUSED_IN_PRODUCTION: readonly string[] = [
   "E2E_RUN",
   "BINGX_MARKET_DATA_MOCK",

@@ -22,8 +22,8 @@ export const LONGEST_CALL = Duration.minutes(20);
 export const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"] as const;
 
 /**
- * Path of the backfill route, the only write whose caller may choose between legacy and Nomad. It loads market data and
- * affects no orders.
+ * Path of the backfill route, the only state-changing route for which a caller may choose whether the gateway sends it
+ * to legacy or to Nomad. It loads market data and affects no orders.
  */
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 

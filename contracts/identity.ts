@@ -28,7 +28,7 @@ export function consulAuthMethod(namespace: string): string {
 }
 
 /**
- * Returns the name of the Consul ACL policy for a holder that is not a job, such as "cutover-operator" or
+ * Returns the name of the Consul ACL policy for a token holder that is not a job, such as "cutover-operator" or
  * "legacy-lease".
  */
 export function consulPolicy(namespace: string, holder: string): string {
@@ -43,7 +43,7 @@ export const CONSUL_AUDIENCE = "consul.io";
 export const NOMAD_ROLES = ["deployer", "operator", "reader", "guardian"] as const;
 export type NomadRole = (typeof NOMAD_ROLES)[number];
 
-/** Returns the name shared by a holder's Nomad ACL policy, role and token. */
+/** Returns the name shared by the Nomad ACL policy, role and token of one access level, such as "deployer". */
 export function nomadRole(namespace: string, holder: NomadRole | "cutover-operator"): string {
   return `${namespace}-${holder}`;
 }

@@ -42,7 +42,7 @@ export const UNPINNED_IMAGES = Object.fromEntries(
   IMAGE_ROLES.map((role) => [role, { digest: null, source: null }]),
 ) as unknown as ImageLock;
 
-/** Returns the image roles that an environment uses. */
+/** Returns the roles (keys in images.lock.json) of the images that an environment uses. */
 export function imageRolesOf(environment: { readonly metrics?: object }): readonly ImageRole[] {
   return environment.metrics ? IMAGE_ROLES : IMAGE_ROLES.filter((role) => !Object.hasOwn(METRICS_IMAGES, role));
 }
@@ -106,8 +106,8 @@ const MINIO_TAGS: ReadonlyMap<string | null, string> = new Map([
 ]);
 
 /**
- * Returns the repository that a pinned digest belongs to. A MinIO digest keeps MinIO's repository until Silo is pinned,
- * because the nodes still have that image.
+ * Returns the image repository that a pinned digest belongs to. A MinIO digest from an older lock file keeps MinIO's
+ * repository until its fork, Silo, is pinned, because the nodes still have the MinIO image.
  */
 export function pinnedRepository(repository: string, { digest, source }: LockedImage): string {
   return repository === SILO.image && digest !== null ? (MINIO_TAGS.get(source) ?? repository) : repository;

@@ -14,12 +14,12 @@ export interface KvPaths {
    * change it.
    */
   readonly tradingHalt: string;
-  /** Folder of the cutover's evidence, with one key per gate. */
+  /** Consul KV folder with the latest verdict of each cutover gate, one key per gate. */
   readonly evidence: string;
   /**
-   * Key of the claims, which keep conflicting procedures from running at once (docs/decisions/0016-claims.md). It keeps
-   * its name from an earlier release, in which only a data move took a claim, so that current claims also block that
-   * release's commands.
+   * Consul key of the claims: records of running procedures, which block conflicting commands
+   * (docs/decisions/0016-claims.md). The key keeps its name from an earlier release, in which only a data move took a
+   * claim, so that current claims also block that release's commands.
    */
   readonly claims: string;
 }

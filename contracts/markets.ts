@@ -36,6 +36,7 @@ export interface FeedRecord {
 
 const CAPTURED = { time: "captured_at", listed: true, past: false, silence: "2m" } as const;
 
+/** Definitions of the market data feeds, by feed name. */
 export const FEED_RECORDS = {
   candles: { table: "bingx_candles", time: "open_time", listed: true, past: true, silence: "5m" },
   orderbook: { table: "bingx_orderbook_snapshots", ...CAPTURED, listed: false },
@@ -54,8 +55,8 @@ export const FEEDS = Object.fromEntries(FEED_NAMES.map((feed) => [feed, FEED_REC
 };
 
 /**
- * Pairs that the exchange's stream does not recognize, as the app's own worker also finds. They may have no data at
- * all, which does not count as a gap.
+ * Trading pairs that the exchange's market data stream does not recognize, even for the app's own worker. They may have
+ * no data at all, which does not count as a gap.
  */
 const UNSTREAMED_PAIRS = ["Gold-USDT"];
 /** Returns whether a pair is allowed to have no market data, because the exchange does not stream it. */

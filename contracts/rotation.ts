@@ -6,19 +6,21 @@ import * as z from "zod";
 import { ProblemError } from "./problem";
 
 /**
- * Keys that foundation gives to every node: the CA and the gossip key. During their rotation, two generations are
- * accepted.
+ * Keys that the foundation stack delivers to every node: the CA and the gossip key. During their rotation, the nodes
+ * accept two generations.
  */
 export const SHARED_KEYS = ["authority", "gossipKey"] as const;
 export type SharedKey = (typeof SHARED_KEYS)[number];
 
+/** Rotation state of one key. Each rotation increases the key's generation number by one. */
 export interface Generations {
-  /** Generations that the nodes accept: one, or two consecutive ones during a rotation. */
+  /** Generations of the key that the nodes accept: one, or two consecutive ones during a rotation. */
   readonly accepted: readonly number[];
   /** The generation that signs certificates, or encrypts gossip. */
   readonly used: number;
 }
 
+/** Rotation state of the cluster's CA, gossip key and management token. */
 export type Rotation = Readonly<Record<SharedKey, Generations>> & {
   /** Generation of the management token, the secret that bootstrapped the ACLs. Only one is valid at a time. */
   readonly managementToken: number;
@@ -33,6 +35,7 @@ export const FIRST_GENERATIONS: Rotation = {
 
 /** The three deploys of a rotation: accept the next generation, use it, and stop accepting the previous one. */
 export const STEPS = ["accept", "use", "retire"] as const;
+/** One of the three deploys of a key rotation. */
 export type Step = (typeof STEPS)[number];
 
 const generation = z.number().int().min(1);

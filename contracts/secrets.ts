@@ -65,8 +65,8 @@ function appSecrets(): Secret[] {
 }
 
 /**
- * Field next to BACKUP_KEY that holds the previous backup keys, one per line, newest first. They open a repository that
- * no backup run has switched to the current key yet.
+ * Secret field that holds the previous backup keys, one per line, newest first. It is stored at the same path as
+ * BACKUP_KEY. The previous keys open a restic repository that no backup run has switched to the current key yet.
  */
 export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
 /** Number of previous backup keys to keep. This many rotations can occur while S3 is unreachable. */
@@ -86,6 +86,7 @@ const ALERT_SECRETS: readonly Secret[] = Object.entries({
   required: false,
   purpose,
 }));
+/** Field names of the secrets for sending alerts. */
 export const ALERT_FIELDS: readonly string[] = ALERT_SECRETS.map(({ field }) => field);
 
 const PLATFORM_SECRETS: readonly Secret[] = [

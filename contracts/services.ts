@@ -26,7 +26,7 @@ export interface Container {
   readonly memory: string;
 }
 
-/** Sections of an environment that add jobs. */
+/** Optional sections of an environment file that enable additional jobs. */
 interface OptionalSections {
   readonly binance?: object;
   readonly metrics?: object;
@@ -112,8 +112,8 @@ export function jobsOf(environment: OptionalSections): readonly JobName[] {
 }
 
 /**
- * Nomad system jobs, whose failed allocations Nomad does not replace. The backup stream runs on one app node, the
- * others on both.
+ * Nomad system jobs, whose failed allocations Nomad does not replace. The backup stream job runs on one app node, and
+ * the other system jobs on both.
  */
 export const SYSTEM_JOBS: readonly JobName[] = JOB_KEYS.filter((key) => getServiceRecord(key).system).map(
   (key) => JOBS[key],
@@ -138,6 +138,7 @@ export type ContainerKey = {
   [Key in JobKey]: (typeof SERVICES)[Key] extends { readonly container: Container } ? Key : never;
 }[JobKey];
 export const CONTAINER_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container) as ContainerKey[];
+/** Returns the specification of a single-container service. */
 export function containerOf(key: ContainerKey): Container {
   return getServiceRecord(key).container!;
 }
@@ -155,7 +156,7 @@ export function byContainer<T>(
   >;
 }
 
-/** The four services of the app's env contract. */
+/** The app's four services, whose environment variables contracts/env.ts defines. */
 export const APP_SERVICES = ["api", "worker", "frontend", "rl-service"] as const;
 export type AppService = (typeof APP_SERVICES)[number];
 
@@ -166,7 +167,10 @@ export const APP_SERVICE_JOB: Readonly<Record<AppService, JobName>> = {
   "rl-service": JOBS.rlService,
 };
 
-/** Services behind the gateway: a fixed public name and port, allocations on dynamic ports under `<name>-alloc`. */
+/**
+ * Services behind the gateway. Each has a fixed Consul name and port on the gateway, and its allocations register as
+ * `<name>-alloc` on dynamic ports.
+ */
 export const GATEWAY_SERVICES = ["frontend", "api", "rl-service"] as const;
 export type GatewayService = (typeof GATEWAY_SERVICES)[number];
 
@@ -192,8 +196,8 @@ export function allocationServiceName(service: GatewayService): string {
 }
 
 /**
- * Default ports of the services. An environment may change the data plane's ports; the app's contract fixes the first
- * three.
+ * Default ports of the services. An environment may change the data plane's ports; the app's contract fixes those of
+ * the frontend, the API and the RL service.
  */
 export const DEFAULT_PORTS = {
   frontend: port(3000),
@@ -248,8 +252,10 @@ export const CUTOVER_KEYS = {
   traffic: "traffic",
   sections: "sections",
 } as const;
+/** Values of the `worker-owner` key in Consul, which selects who may run the worker. */
 export const WORKER_OWNERS = ["legacy", "nomad", "nobody"] as const;
 export const TRAFFIC_TARGETS = ["legacy", "nomad"] as const;
+/** Values of the `sections` key in Consul, which opens or closes the app's gold and crypto sections at the gateway. */
 export const SECTION_STATES = ["closed", "open"] as const;
 
 /** Nomad node classes: `app` nodes run the jobs, and the `witness` runs none. */

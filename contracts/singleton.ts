@@ -6,7 +6,10 @@
 import { LONGEST_CALL } from "./http";
 import { Duration } from "./units";
 
-/** Safety margin for the timing inequalities. It covers clock error, machine load and unforeseen delays. */
+/**
+ * Minimum safety margin of the timing constraints in docs/design/worker.md. It covers clock error, machine load and
+ * unforeseen delays.
+ */
 export const LEAST_MARGIN = Duration.seconds(1);
 
 /** Shortest session TTL that Consul accepts (agent/consul/config.go, SessionTTLMin). */
@@ -54,8 +57,8 @@ export const NOMAD_ELECTION = Duration.seconds(5);
  */
 export const WORKER_START = Duration.seconds(5);
 /**
- * Time allowed to kill all of the worker's processes and confirm that they have exited: one 100 ms tick, plus a margin
- * for a busy machine.
+ * Time allowed for the lease program to kill all of the worker's processes and confirm that they have exited: one 100
+ * ms timer tick, plus a margin for a busy machine.
  */
 export const KILL_AND_VERIFY = Duration.seconds(1);
 
@@ -63,8 +66,8 @@ export const KILL_AND_VERIFY = Duration.seconds(1);
 export const LONGEST_GAP = Duration.seconds(45);
 
 /**
- * Limits that the platform guarantees in the drill's scenarios, in addition to never running two workers at once. The
- * ids match those of the margins in docs/reference/drill.md.
+ * Time limits that the platform guarantees in the failure drill's scenarios, in addition to never running two workers
+ * at once. The ids match those of the margins in docs/reference/drill.md.
  */
 export const PROMISES: readonly { readonly id: string; readonly what: string; readonly most: Duration }[] = [
   {

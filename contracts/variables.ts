@@ -15,7 +15,7 @@ export const CUTOVER_VARIABLES = "gvfx/cutover";
 /** Path prefix of the ledger entries that the guardian writes. The operator writes all other entries. */
 export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
 
-/** Path of the Nomad variable that lists the incidents that the guardian has paged for and not yet resolved. */
+/** Path of the Nomad variable that lists the unresolved incidents for which the guardian has paged the operator. */
 export const INCIDENTS_VARIABLE = "gvfx/guardian/incidents";
 
 /** Services that read the market catalog. */
@@ -26,4 +26,5 @@ export function variablesFor(service: AppService): string[] {
   return [...(MARKET_READERS.includes(service) ? [MARKET_VARIABLE] : []), tuningVariable(service)];
 }
 
+/** Services whose settings an environment's `tuning` section can override. */
 export const TUNED_SERVICES = APP_SERVICES;

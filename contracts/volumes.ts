@@ -6,10 +6,10 @@ import { Size } from "./units";
 export const STATEFUL_JOBS: readonly JobName[] = [JOBS.postgres, JOBS.objectstore];
 
 /**
- * Jobs with a host volume. Both app nodes declare all volumes, so that the jobs can move by changing `dataPlane.node`
- * after a node is lost, when foundation cannot be deployed to that node. A job refuses to start on an empty volume
- * (constructs/jobs/postgres.ts, objectstore.ts). Backups use the data node only while the other node is down, so that
- * losing one node cannot destroy both the data and its backups.
+ * Jobs with a host volume. Both app nodes declare all volumes, so that after a node is lost, changing `dataPlane.node`
+ * moves the jobs without the foundation stack, which cannot be deployed to a lost node. A job refuses to start on an
+ * empty volume (constructs/jobs/postgres.ts, objectstore.ts). Backups use the data node only while the other node is
+ * down, so that losing one node cannot destroy both the data and its backups.
  */
 export const VOLUME_JOBS: readonly JobName[] = [...STATEFUL_JOBS, JOBS.backup];
 
@@ -31,8 +31,8 @@ export function hostVolume(job: JobName): string {
 export const FIRST_BOOT_PERMIT = ".gvfx-first-boot";
 
 /**
- * Returns the Consul key that records that an environment's first boot was permitted. The key survives the loss of
- * nodes and Terraform state.
+ * Returns the Consul key that records that `gvfx deploy` has already permitted an environment's jobs to initialize
+ * their empty volumes. The key survives the loss of nodes and Terraform state.
  */
 export function firstBootKey(namespace: string): string {
   return `${namespace}/first-boot`;

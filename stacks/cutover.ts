@@ -1,6 +1,7 @@
 /**
- * The cutover stack, which supports the gated, reversible migration from the legacy host to Nomad: the switches, the
- * guardian, the tokens, and preconditions on the gates' verdicts.
+ * The cutover stack, which supports the reversible migration from the legacy host to Nomad. It creates the Consul keys
+ * that switch the worker and the traffic, the guardian job, the cutover's ACL tokens, and preconditions on the cutover
+ * gates' verdicts.
  */
 import { TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
@@ -55,12 +56,13 @@ export class CutoverStack extends PlatformStack {
       job: guardianJob(environment, images),
       preventDestroy: false,
       requireImageDigests: environment.requireImageDigests,
-      // Automatic rollback requires the data move: until both sides share one Convex, a rollback to legacy loses data.
+      // Automatic rollback requires a completed data move: until legacy and Nomad share one Convex database, a rollback
+      // to legacy loses data.
       preconditions:
         environment.cutover.guardianMode === "act"
           ? evidence.requires("data-move", 'Letting the guardian act (cutover.guardianMode = "act")')
           : [],
-      // The guardian reads the switches in its first round, so they must exist first.
+      // The guardian reads the cutover's Consul keys as soon as it starts, so they must exist first.
       dependsOn: [switches.keys],
     });
     // Tokens for the cutover operator and the legacy worker's settings. Read them with `terraform output -raw NAME`.

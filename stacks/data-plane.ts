@@ -42,7 +42,8 @@ export class DataPlaneStack extends PlatformStack {
       preventDestroy: false,
       dependsOn: [postgres.resource, objectstore.resource],
     });
-    // The stream depends on gvfx-backup, because a new stream forces a run of that job to get its base backup.
+    // Deploy gvfx-backup first, because gvfx-backup-stream forces a run of that job whenever it needs a new base
+    // backup.
     new NomadJob(this, "backup-stream", {
       job: backupStreamJob(environment, images),
       ...deploy,

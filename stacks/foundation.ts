@@ -29,7 +29,7 @@ import { WitnessName } from "../constructs/tailnet/witness-name";
 
 export interface FoundationStackProps {
   readonly environment: Environment;
-  /** The generations of the cluster's keys that are in use. */
+  /** Rotation state of the cluster's CA, gossip key and management token. */
   readonly rotation: Rotation;
   /** SSH credentials for a lab's machines. @default the environment's host keys and the operator's SSH agent */
   readonly lab?: LabLogin;
@@ -86,8 +86,8 @@ export class FoundationStack extends PlatformStack {
       protect,
     });
     this.nomadCaPem = pki.caCertPem;
-    // Export the CA even when no stack references it. Otherwise, writing the CA file would remove the output and leave
-    // this stack with a pending change.
+    // Always export the CA certificate as a cross-stack output. Once the CA file is saved, the other stacks stop
+    // referencing the output, and its removal would leave this stack with a pending change.
     for (const attribute of pki.caCertAttributes()) this.registerOutgoingCrossStackReference(attribute);
 
     const agentTokens = new ConsulAgentTokens(this, "consul-agents", {
@@ -149,7 +149,8 @@ export class FoundationStack extends PlatformStack {
       domain: consul.domain,
       jwksUrl: consulJwksUrl(environment),
       appNodes,
-      // A retired legacy host is no rollback target, so the guardian needs no write access.
+      // Once the legacy host is retired, the guardian cannot roll back to it, and so needs no write access to the
+      // cutover's Consul keys.
       guardianMode: environment.legacy.retired ? "advise" : environment.cutover.guardianMode,
     });
     if (nomad.adopt) {

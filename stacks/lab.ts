@@ -109,8 +109,8 @@ export class LabStack extends PlatformStack {
       address: lab.exchange.tailnetAddress,
       image: builtImageId("exchange"),
       aliases: [OUTSIDE_NAME],
-      // Set the variable even when it is empty (any address allowed), because the Docker provider keeps a variable that
-      // is removed.
+      // Set KNOWN_ADDRESSES even when it is empty (any address allowed), because the Docker provider would keep the old
+      // value if the variable were omitted.
       env: { KNOWN_ADDRESSES: allowedAddresses.join(" ") },
     });
     legacyMachine(this, network, environment, { image: builtImageId("legacy"), login: ssh, nodes: machines });

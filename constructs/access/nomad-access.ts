@@ -137,8 +137,8 @@ export class NomadAccess extends Construct {
       dependsOn,
     });
     const aclRole = new AclRole(this, `role-${role}`, { name, description, policy: [{ name: policy.name }] });
-    // The token has no TTL: Nomad's servers reject one above 24 h, and an expired token would break a deploy or the
-    // guardian unattended. Rotate it explicitly with `terraform apply -replace`.
+    // The token has no TTL: Nomad's servers reject a TTL above 24 h, and an expired token would break an unattended
+    // deploy or the guardian. Rotate the token explicitly with `terraform apply -replace`.
     return new AclToken(this, `token-${role}`, { name, type: "client", role: [{ id: aclRole.id }] });
   }
 }

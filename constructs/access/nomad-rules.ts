@@ -162,7 +162,7 @@ export function guardianRules(namespace: string): NomadRules {
 
 /** Additional access that the cutover operator needs in some environments. */
 export interface MigrationRights {
-  /** Paths of the Nomad variables that hold the secrets needed by the migration. @default none */
+  /** Paths of the Nomad variables that hold the secrets for the data move and the cutover. @default none */
   readonly secretVariables?: readonly string[];
   /**
    * Allows listing jobs in all namespaces, to detect an app worker that the platform does not manage.
@@ -236,8 +236,9 @@ export function backupJobRules(namespace: string): NomadRules {
 }
 
 /**
- * Returns the backup stream's rules: write its status variable, and force a run of the backup job when it needs a base
- * backup. `list-jobs` shows whether a run is in progress. Nomad grants both capabilities only for an entire namespace.
+ * Returns the Nomad ACL rules of the gvfx-backup-stream job: write its status variable, and force a run of the backup
+ * job when it needs a base backup. `list-jobs` shows whether a run is in progress. Nomad grants both capabilities only
+ * for an entire namespace.
  */
 export function backupStreamJobRules(namespace: string): NomadRules {
   return {
@@ -250,7 +251,10 @@ export function backupStreamJobRules(namespace: string): NomadRules {
   };
 }
 
-/** Returns read access to a service's catalog and tuning variables. Nomad itself grants `nomad/jobs/<job>`. */
+/**
+ * Returns ACL rules that let a service read its market catalog and tuning variables. Nomad itself grants
+ * `nomad/jobs/<job>`.
+ */
 export function variableReaderRules(namespace: string, service: AppService): NomadRules {
   return { namespace: { [namespace]: { variables: variableRules(variablesFor(service), ["read"]) } } };
 }

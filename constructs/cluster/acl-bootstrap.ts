@@ -13,8 +13,8 @@ export interface AclBootstrapProps {
   readonly address: string;
   readonly caCertPem: string;
   /**
-   * Generation of the management token. On a bootstrapped cluster, `gvfx rotate management-token` installs the next
-   * one.
+   * Rotation generation of the management token. On a bootstrapped cluster, `gvfx rotate management-token` installs the
+   * next generation.
    */
   readonly generation: number;
   /** Sets `prevent_destroy` on the management token, which restores access when every other token is lost. */
@@ -51,7 +51,8 @@ export class AclBootstrap extends Construct {
           interpreter: ["/bin/sh", "-c"],
           // The script is passed in a variable, because Terraform prints the full command when it fails.
           command: 'eval "$SCRIPT"',
-          // The environment is sensitive, so Terraform shows only the errors that the script itself prints.
+          // The provisioner's environment variables are sensitive, so Terraform shows only the errors that the script
+          // itself prints.
           environment: {
             SCRIPT: BOOTSTRAP,
             ADDRESS: props.address,

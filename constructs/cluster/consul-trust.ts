@@ -12,17 +12,20 @@ import type { AppClusterNode, WitnessClusterNode } from "./node";
 
 export interface ConsulTrustProps {
   readonly env: Environment;
-  /** Nodes that have the files. They are read from the first node that provides them. */
+  /**
+   * Nodes that have Consul's gossip key and CA certificate. The files are read from the first node that provides them.
+   */
   readonly from: readonly AppClusterNode[];
   readonly to: WitnessClusterNode;
-  /** ID of the target machine. When it changes, the files are copied again. */
+  /** ID of the target machine. When it changes, the gossip key and CA certificate are copied again. */
   readonly machineId: string;
   /** Resources that complete once the target machine has joined the tailnet. */
   readonly dependsOn: ITerraformDependable[];
 }
 
+/** Copies Consul's gossip key and CA certificate from an existing node to a new machine over SSH. */
 export class ConsulTrust extends Construct {
-  /** Completes once the files are on the target machine. */
+  /** Completes once the gossip key and CA certificate are on the target machine. */
   readonly delivered: ITerraformDependable;
 
   constructor(scope: Construct, id: string, { env, from, to, machineId, dependsOn }: ConsulTrustProps) {

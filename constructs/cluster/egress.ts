@@ -14,7 +14,9 @@ import { PROGRAMS, UNITS } from "./paths";
 
 /** Name of the egress systemd service and of its script. */
 export const EGRESS_SERVICE = "gvfx-egress";
+/** Path of the egress script on a node. */
 export const EGRESS_PROGRAM = `${PROGRAMS}/${EGRESS_SERVICE}`;
+/** Path of the egress service's systemd unit file. */
 export const EGRESS_UNIT = `${UNITS}/${EGRESS_SERVICE}.service`;
 
 type Egress = NonNullable<Environment["egress"]>;

@@ -15,7 +15,7 @@ import type { Environment } from "../../environments/schema";
 import { nomadPaths } from "./paths";
 import type { AppClusterNode, ClusterNode } from "./node";
 
-/** A block of agent configuration. */
+/** A block of a Nomad or Consul agent's JSON configuration. */
 export type Block = Readonly<Record<string, unknown>>;
 
 /**
@@ -51,13 +51,13 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     datacenter: nomad.datacenter,
     data_dir: nomad.dataDir,
     log_level: "INFO",
-    // The agent makes no requests outside the tailnet.
+    // Disable the update check, so that the agent makes no requests outside the tailnet.
     disable_update_check: true,
     bind_addr: node.address,
     // HTTP also listens on loopback, so that an operator on the node can use the certificate's `localhost` name.
     addresses: { http: `${node.address} 127.0.0.1`, ...(nomad.adopt && { rpc: node.address, serf: node.address }) },
     advertise: { http: node.address, rpc: node.address, serf: node.address },
-    // A stopped agent is expected to return. Leaving the cluster would remove a voter at every restart.
+    // Stay in the cluster when the agent stops. Leaving would remove a Raft voter at every restart.
     leave_on_interrupt: false,
     leave_on_terminate: false,
     acl: { enabled: true },
@@ -67,16 +67,18 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
       ca_file: paths.ca,
       cert_file: paths.certificate,
       key_file: paths.key,
-      // Clients without a certificate need both settings: with hostname verification on, Nomad accepts their
-      // connections but denies their requests.
+      // Nomad clients without a certificate need `rpc_upgrade_mode` and no hostname verification. With verification on,
+      // Nomad accepts their connections but denies their requests.
       verify_server_hostname: !hasPlainClients,
       ...(hasPlainClients && { rpc_upgrade_mode: true }),
-      // Vault and Consul fetch JWKS without a client certificate; tokens guard the HTTP API.
+      // Require no client certificate, because Vault and Consul fetch JWKS without one. ACL tokens protect the HTTP
+      // API.
       verify_https_client: false,
     },
-    // A client detects an unresponsive server within the sum of these two times, 40 s by default. That is too slow to
-    // reach another server within the heartbeat grace, so healthy nodes would be marked down (inequality
-    // silent-server). HashiCorp advises the defaults, but Raft's own lease of 0.5 s is stricter than these values.
+    // A client detects an unresponsive server within the RPC keep-alive interval plus the write timeout, 40 s by
+    // default. That is too slow to reach another server within the heartbeat grace, so healthy nodes would be marked
+    // down (`silent-server` in docs/design/worker.md). HashiCorp advises the defaults, but Raft's own lease of 0.5 s is
+    // stricter than these values.
     rpc: {
       keep_alive_interval: `${nomad.rpcKeepAliveInterval}`,
       connection_write_timeout: `${nomad.rpcConnectionWriteTimeout}`,
@@ -122,21 +124,23 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     enabled: true,
     bootstrap_expect: nodes.length,
     server_join: { retry_join: nodes.map((n) => n.address), retry_interval: `${RETRY_JOIN_INTERVAL}` },
-    // A node is marked down one to two times minHeartbeatTtl, plus heartbeatGrace, after its last heartbeat (inequality
-    // detection).
+    // A node is marked down one to two times minHeartbeatTtl, plus heartbeatGrace, after its last heartbeat
+    // (`detection` in docs/design/worker.md).
     min_heartbeat_ttl: `${nomad.minHeartbeatTtl}`,
     heartbeat_grace: `${nomad.heartbeatGrace}`,
     // How long a new leader waits for each node's heartbeat. During the default of five minutes, a lost worker is not
-    // replaced (inequality detection-leader). With 15 s, a ten-minute loss of quorum in the lab ended with a worker
-    // restart, because its healthy node had not retried yet (inequality failover-retry).
+    // replaced. With 15 s, a ten-minute loss of quorum in the lab ended with a worker restart, because the worker's
+    // healthy node had not retried its heartbeat yet. See `detection-leader` and `failover-retry` in
+    // docs/design/worker.md.
     failover_heartbeat_ttl: `${nomad.failoverHeartbeatTtl}`,
-    // Keeps the records of a failure overnight and over a weekend. By default they are garbage-collected after an hour.
+    // Keep finished evaluations, deployments and jobs, so that a failure can be diagnosed after a night or a weekend.
+    // By default they are garbage-collected after an hour.
     eval_gc_threshold: `${GC_THRESHOLD}`,
     batch_eval_gc_threshold: `${GC_THRESHOLD}`,
     deployment_gc_threshold: `${GC_THRESHOLD}`,
     job_gc_threshold: `${GC_THRESHOLD}`,
-    // During an outage, the guardian resubmits the last healthy job version every minute, and each submission adds a
-    // version.
+    // Keep more job versions: during an outage, the guardian resubmits the last healthy version every minute, and each
+    // submission adds a version.
     job_tracked_versions: 50,
   };
 }

@@ -1,4 +1,4 @@
-/** Refuses machines that belong to another cluster, before foundation changes any machine. */
+/** Refuses machines that belong to another cluster, before the foundation stack changes any machine. */
 import { Fn, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
@@ -47,8 +47,8 @@ export class OwnershipCheck extends Construct {
           {
             type: "remote-exec",
             inline: [script],
-            // Terraform overwrites a finished script with an empty file. The script deletes both parent directories, so
-            // that no such file remains.
+            // Terraform overwrites a finished script with an empty file. The script therefore deletes the two
+            // directories in its own path, so that the empty file cannot be written.
             connection: sshConnection(node, { privateKey, scriptPath: `./${CHECK_DIRECTORY}/run/%RAND%.sh` }),
           },
         ],

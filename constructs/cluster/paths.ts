@@ -1,6 +1,7 @@
 /** Paths on a node, shared by the bundle, the systemd units, the agent configuration and the apply script. */
 import type { Environment } from "../../environments/schema";
 
+/** Directory of the executables that the platform installs on a node. */
 export const PROGRAMS = "/usr/local/bin";
 /** Directory of the systemd unit files. */
 export const UNITS = "/etc/systemd/system";

@@ -21,7 +21,7 @@ export interface ClusterPkiProps {
   readonly certificateValidity: Duration;
   /** How long before expiry a deploy renews a node's certificate. */
   readonly certificateRenewal: Duration;
-  /** The accepted and the active generations of the CA and the gossip key. */
+  /** Rotation state of the CA and the gossip key: which generations the nodes accept, and which one they use. */
   readonly rotation: Pick<Rotation, "authority" | "gossipKey">;
   /**
    * Sets `prevent_destroy` on the CA and the gossip key, because replacing them would require updating all nodes at
@@ -56,8 +56,8 @@ export class ClusterPki extends Construct {
   /** Concatenated certificates of all accepted CAs. Public. */
   readonly caCertPem: string;
   /**
-   * Concatenated certificates of the accepted CAs up to the active generation. The next CA is excluded, because its
-   * certificate is unknown while the deploy that creates it is planned.
+   * Concatenated certificates of the accepted CAs, up to the CA that currently signs. A rotation's next CA is excluded,
+   * because its certificate is unknown while the deploy that creates it is planned.
    */
   readonly establishedCaPem: string;
   /** Nomad's gossip keys, each 32 bytes in base64. The primary key is first. Sensitive. */

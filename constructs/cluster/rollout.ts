@@ -70,8 +70,8 @@ export class NodeRollout extends Construct {
     let before = props.dependsOn ?? [];
     if (adopts) before = deliveries.map((delivery) => this.addStep("prepare", delivery, before));
     before = deliveries.map((delivery) => this.addStep("start", delivery, before));
-    // The app nodes drop the switch's long heartbeat timeouts first, so that they restart under a leader that still has
-    // those timeouts.
+    // Adoption raises the servers' heartbeat timeouts to one hour, and a restart restores them. Restart the app nodes
+    // first, so that the leader still has the long timeouts while their clients are down.
     for (const delivery of adopts ? inOrder.filter(({ node }) => node.role === "app") : [])
       before = [this.addStep("settle", delivery, before)];
     for (const delivery of inOrder) before = [this.addStep("turn", delivery, before)];
@@ -126,11 +126,13 @@ export class NodeRollout extends Construct {
         step === "settle"
           ? undefined
           : {
-              // The plan must show that the bundle changed, and a hash reveals nothing about the random keys in it.
+              // Mark the bundle's hash as non-sensitive, so that the plan shows a change. The hash reveals nothing
+              // about the random keys in the bundle.
               bundle: Fn.nonsensitive(Fn.sha256(bundle.asString)),
               settings: Fn.sha256(settings.asString),
               script: Fn.sha256(script.asString),
-              // A replacement may keep the name and address of a lost machine, but it has its own host key.
+              // A changed host key triggers a new delivery: a replacement machine may have the lost machine's name and
+              // address, but has its own host key.
               hostKey: Fn.sha256(node.ssh.hostKey),
               ...(machineId ? { machine: machineId } : {}),
             },

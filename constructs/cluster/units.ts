@@ -38,7 +38,7 @@ interface AgentUnitOptions {
   readonly description: string;
   readonly documentation: string;
   readonly after: readonly string[];
-  /** Units that the operator manages. This unit is ordered after them, but never starts them. */
+  /** systemd units that the operator manages. The agent's unit is ordered after them, but never starts them. */
   readonly foreign?: readonly string[];
   readonly address: string;
   readonly service: readonly string[];

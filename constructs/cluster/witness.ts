@@ -96,8 +96,8 @@ export class Witness extends Construct {
     });
     assertPlain("the witness's user data", userData);
 
-    // The address may be on the exchange API key's allowlist, so it is reserved and survives replacement of the
-    // machine.
+    // The witness's public IP address may be on the exchange API key's allowlist, so it is reserved and survives
+    // replacement of the machine.
     const address = new ReservedIp(this, "public-address", {
       region: vultr.region,
       ipType: "v4",
@@ -126,9 +126,9 @@ export class Witness extends Construct {
       // No `prevent_destroy`: the other two servers have the same data, and a machine that never joined must be
       // replaceable.
       lifecycle: {
-        // User data is only for the first boot; the bundle delivers later changes. Without this, every new version
-        // would change the user data, and Vultr would replace the machine. A machine from an earlier release keeps its
-        // current address, and its replacement gets the reserved one.
+        // User data is only for the first boot; the node bundle delivers later changes. Unless ignored, the user data
+        // would change with every new version, and Vultr would replace the machine. A machine from an earlier release
+        // keeps its current IP address, and its replacement gets the reserved one.
         ignoreChanges: ["user_data", "reserved_ip_id"],
         ...(madeWith ? { replaceTriggeredBy: [madeWith] } : {}),
       },

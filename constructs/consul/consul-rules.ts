@@ -38,7 +38,10 @@ export function jobsOfConsul(): JobName[] {
 export interface JobRulesOptions {
   /** Nodes on which a lease session may be created: those that can run the worker. */
   readonly leaseNodes: readonly string[];
-  /** In `act` mode the guardian may write the worker-owner and traffic keys. In `advise` mode it only reads them. */
+  /**
+   * In `act` mode the guardian may write the worker-owner and traffic keys in Consul. In `advise` mode it only reads
+   * them.
+   */
   readonly guardianMode: "advise" | "act";
 }
 
@@ -57,7 +60,8 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
         key: {
           ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
           ...grantToEach([workerLease, claims], READ),
-          // Writable in both modes: the guardian completes a trading halt that was requested while Consul was down.
+          // The trading halt key is writable in both guardian modes, because the guardian completes a halt that was
+          // requested while Consul was down.
           [tradingHalt]: WRITE,
         },
       };
@@ -79,8 +83,8 @@ export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[
 }
 
 /**
- * Returns the cutover operator's rules: write the cutover switches, the trading halt and the gate evidence. The worker
- * lease and its session are read-only.
+ * Returns the cutover operator's Consul ACL rules: write the cutover switches, the trading halt and the cutover gates'
+ * verdicts. The worker lease and its session are read-only.
  */
 export function cutoverOperatorRules(namespace: string, nodes: readonly string[]): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, evidence } = kvPaths(namespace);

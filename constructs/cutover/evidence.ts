@@ -4,10 +4,11 @@ import type { TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
 
-/** Gates whose verdict a deploy may depend on. */
+/** Cutover gates (checks with a recorded verdict) that a deploy may require to have passed. */
 export const EVIDENCE_GATES = ["data-move", "watch"] as const;
 export type EvidenceGate = (typeof EVIDENCE_GATES)[number];
 
+/** Reads the cutover gates' verdicts from Consul, for use in Terraform preconditions. */
 export class Evidence extends Construct {
   private readonly keys: DataConsulKeys;
 

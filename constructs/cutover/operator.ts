@@ -1,4 +1,7 @@
-/** Creates the cutover operator's Nomad and Consul tokens, limited to preflight checks, the ledger and the switches. */
+/**
+ * Creates the cutover operator's Nomad and Consul tokens, limited to preflight checks, the cutover ledger and the
+ * cutover's Consul keys.
+ */
 import { AclPolicy as ConsulPolicy } from "@cdktf/provider-consul/lib/acl-policy";
 import { AclToken as ConsulToken } from "@cdktf/provider-consul/lib/acl-token";
 import { DataConsulAclTokenSecretId } from "@cdktf/provider-consul/lib/data-consul-acl-token-secret-id";

@@ -1,10 +1,16 @@
-/** The cutover switches: Consul keys that select the worker's owner, the traffic target, and section availability. */
+/**
+ * The cutover switches: Consul keys that select whether legacy or Nomad runs the worker, which of them receives
+ * traffic, and whether the app's gold and crypto sections are open.
+ */
 import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import { Keys } from "@cdktf/provider-consul/lib/keys";
 import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
 
-/** Initial switch values. They leave legacy in charge until the cutover changes them. */
+/**
+ * Initial values of the cutover switches: legacy runs the worker and receives the traffic, and the market sections are
+ * closed.
+ */
 const INITIAL_VALUES = { workerOwner: "legacy", traffic: "legacy", sections: "closed" } as const;
 
 /**

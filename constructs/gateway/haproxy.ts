@@ -1,6 +1,6 @@
 /**
- * Generates HAProxy's configuration. It balances across healthy allocations, applies the switches, and never retries an
- * order.
+ * Generates HAProxy's configuration. HAProxy balances across healthy allocations, applies the cutover and trading halt
+ * switches, and never retries an order.
  */
 import { BACKFILL_PATH, LONG_ROUTES, LONGEST_CALL, ORDINARY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
 import {
@@ -39,7 +39,7 @@ interface Upstream {
   readonly listen: number;
   readonly legacyPort: number;
   readonly healthPath: string;
-  /** Number of replicas, which determines the number of server slots. */
+  /** Number of the service's replicas, which determines the number of HAProxy server slots. */
   readonly count: number;
 }
 
@@ -204,7 +204,8 @@ function longRouteTimeoutRules(service: GatewayService): string[] {
 }
 
 function nomadBackend(env: Environment, { service, healthPath, count }: Upstream): string {
-  // Allow twice the replicas plus two, because a canary deployment and a node replacement can overlap.
+  // Provide server slots for twice the replicas plus two, because a canary deployment and a node replacement can
+  // overlap.
   const slots = count * 2 + 2;
   return [
     `backend ${service}_nomad`,

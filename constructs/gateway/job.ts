@@ -62,7 +62,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
           templates: [
             { data: haproxyConfig(env), destination: "local/haproxy.cfg" },
             { data: GATEWAY_SCRIPT, destination: "local/gateway.sh" },
-            // A change needs no restart or signal: gateway.sh polls this file.
+            // A change of the switches map file needs no restart or signal, because gateway.sh polls the file.
             { data: switchesTemplate(env.nomad.namespace), destination: "local/switches.map", atOnce: true },
           ],
           readsConsul: true,

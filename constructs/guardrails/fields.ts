@@ -173,6 +173,7 @@ function findDisallowedFields(shape: Shape, value: unknown, where: string): stri
   });
 }
 
+/** Guardrail: a job uses only the fields in JOB_FIELDS, with values of the right type, and its tasks run in Docker. */
 export const knownFields: JobRule = {
   id: "known-fields",
   rule: "A job uses only allowed fields, with values of the right type, and its tasks run in Docker",

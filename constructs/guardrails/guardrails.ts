@@ -118,7 +118,10 @@ function isResourceOrDataSource(node: IConstruct): node is TerraformResource | T
   return TerraformResource.isTerraformResource(node) || TerraformDataSource.isTerraformDataSource(node);
 }
 
-/** Returns a resource's synthesized arguments, or undefined if it was moved and is written elsewhere. */
+/**
+ * Returns a resource's synthesized arguments, or undefined if the resource was moved and is synthesized under another
+ * address.
+ */
 function synthesizedArguments(node: TerraformResource | TerraformDataSource): ResourceArguments | undefined {
   const { resource, data } = node.toTerraform() as Partial<
     Record<"resource" | "data", Record<string, Record<string, ResourceArguments>>>
@@ -184,7 +187,10 @@ export function secretsInSynthesized(stackId: string, text: string): string[] {
   );
 }
 
-/** The rules that check Terraform resources instead of jobs, each with the defects that its test plants. */
+/**
+ * The guardrail rules that check Terraform resources instead of jobs. Each lists the deliberate defects that its test
+ * must detect.
+ */
 export const RESOURCE_RULES: readonly {
   readonly id: string;
   readonly rule: string;

@@ -62,7 +62,7 @@ function commandViolations({ Config = {} }: ReadTask): (string | false)[] {
 const parseMilliseconds = (value: unknown): Duration | undefined =>
   typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? Duration.ms(value) : undefined;
 
-/** Checks the timings that the job delivers against the lease safety constraints of environments/singleton. */
+/** Checks the lease timings in a job's settings against the safety constraints of environments/singleton. */
 function timingViolations(timing: NonNullable<ParsedLeaseSettings["timing"]>, task: ReadTask): (string | false)[] {
   const names = ["ttlMs", "lockDelayMs", "requestTimeoutMs", "terminateAfterMs", "killAfterMs", "stopGraceMs"] as const;
   const [ttl, lockDelay, requestTimeout, terminateAfter, killAfter, stopGrace] = names.map((name) =>
@@ -119,6 +119,7 @@ function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
   ];
 }
 
+/** Guardrail: the worker runs only under the lease program, with safe lease settings. */
 export const leasedWorker: JobRule = {
   id: "leased-worker",
   rule:

@@ -45,7 +45,8 @@ export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
   {
     type: "vultr_instance",
     loss: "the cluster would lack its third voter until the replacement joins",
-    // A witness that never joined the tailnet must be replaceable, and its replacement receives all of its data.
+    // Allow replacement: a witness that never joined the tailnet must be replaceable, and the other Nomad servers
+    // replicate all data to the new one.
     madeAnew: true,
   },
   { type: "vultr_reserved_ip", loss: "the address on the exchange's API key allowlist would be released" },

@@ -13,15 +13,18 @@ export interface ReadJob extends Omit<Read<ApiJob>, "Type"> {
   /** The job type. Nomad defaults to `service`. */
   readonly Type?: string;
 }
+/** A task group parsed from job JSON, in which any field may be missing. */
 export type ReadGroup = NonNullable<ReadJob["TaskGroups"]>[number];
+/** A task parsed from job JSON, in which any field may be missing. */
 export type ReadTask = NonNullable<ReadGroup["Tasks"]>[number];
+/** A task's template parsed from job JSON, in which any field may be missing. */
 export type ReadTemplate = NonNullable<ReadTask["Templates"]>[number];
 
 export interface JobRule {
   /** Identifies the rule in docs, tests and messages. */
   readonly id: string;
   readonly rule: string;
-  /** Names of the defects that the rule's test plants. */
+  /** Names of the deliberate defects that the rule's test inserts into a job, and that the rule must detect. */
   readonly defects: readonly string[];
   /** Returns one message per violation, stating what is wrong, why it matters and how to fix it. */
   check(job: ReadJob): string[];

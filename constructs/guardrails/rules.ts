@@ -119,8 +119,8 @@ export const JOB_RULES: readonly JobRule[] = [
         ),
         hasIncompleteRestartPolicy(group) &&
           "has no complete restart policy: Nomad's default gives up after a few attempts. Fix: set every field",
-        // The backup stream needs no service, because it has no callers. The guardian monitors the age of its latest
-        // recovery point.
+        // The backup stream job needs no Consul service, because it has no callers. The guardian monitors the age of
+        // its latest recovery point.
         !isBatch(job) &&
           job.ID !== JOBS.backupStream &&
           !group.Services?.length &&

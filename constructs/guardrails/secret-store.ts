@@ -1,7 +1,7 @@
 /** Guardrails for the secret store: Terraform never handles a secret value, and no policy grants excess access. */
 import { SECRETS, secretVariable } from "../../contracts/secrets";
 
-/** The arguments of a resource or data source that these rules read. */
+/** The arguments of a Terraform resource or data source that the secret store guardrails read. */
 export interface StoreBlock {
   readonly path?: unknown;
   readonly name?: string;

@@ -22,7 +22,8 @@ export const SECRET_PATTERNS: readonly (readonly [string, RegExp])[] = [
 ];
 
 /**
- * SECRET_PATTERNS optimized for detection. One letter of a URL's scheme is enough; `[a-z]+` would rescan every word.
+ * Faster variants of SECRET_PATTERNS that only test for a match. They match one letter of a URL's scheme, because
+ * `[a-z]+` would rescan every word.
  */
 const SECRET_DETECTORS = SECRET_PATTERNS.map(
   ([what, { source, flags }]) => [what, new RegExp(source.replace(/^\[a-z\]\+/, "[a-z]"), flags)] as const,
@@ -101,6 +102,10 @@ function taskViolations(job: string | undefined, task: ReadTask): (string | fals
   ];
 }
 
+/**
+ * Guardrail: a job reads secrets only from the secret store (Vault or Nomad Variables), and never contains their
+ * values.
+ */
 export const secretsFromVault: JobRule = {
   id: "secrets-from-vault",
   rule:

@@ -27,7 +27,8 @@ function storeSyntax(opens: RegExp, value: RegExp): StoreSyntax {
 
 const STORE_SYNTAXES: readonly StoreSyntax[] = [
   storeSyntax(/^with secret "[^"]+"$/, /\.Data\.data\.\w+|index \.Data\.data "\w+"/),
-  // Only variables under the secrets path count. Terraform writes all others, so their values are in its state.
+  // Only Nomad variables under `secrets/` count as a secret store. Terraform writes all other variables, so their
+  // values are in its state.
   storeSyntax(new RegExp(`^with nomadVar "${secretVariable('[^"]+')}"$`), /\.\w+\.Value|\(index \. "\w+"\)\.Value/),
 ];
 

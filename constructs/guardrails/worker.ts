@@ -1,4 +1,4 @@
-/** Guardrails that keep the worker a singleton, and keep its work out of other jobs. */
+/** Guardrails that keep the worker a singleton, and prevent other jobs from starting the worker's background tasks. */
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
 import { SECRETS, secretVariable } from "../../contracts/secrets";
 import { APP_SERVICE_JOB, APP_SERVICES, JOBS } from "../../contracts/services";
@@ -77,6 +77,7 @@ function entryPointViolations(job: ReadJob): string[] {
     : [];
 }
 
+/** Guardrail: the worker's job allows exactly one allocation. */
 export const singleWorker: JobRule = {
   id: "single-worker",
   rule:
@@ -106,9 +107,13 @@ export const singleWorker: JobRule = {
   check: (job) => [...(job.ID === JOBS.worker ? workerJobViolations(job) : []), ...entryPointViolations(job)],
 };
 
-/** Jobs that may set the BINANCE_ variables, which start their programs. The worker's program reads none of them. */
+/**
+ * The only jobs that may set the BINANCE_ environment variables, which start Binance ingestion. The worker's program
+ * reads none of these variables.
+ */
 const BINANCE_JOBS: readonly (string | undefined)[] = [JOBS.binance, JOBS.binanceBackfill];
 
+/** Guardrail: only the worker sets the environment variables that start schedulers and market data sockets. */
 export const workerOnlyEnv: JobRule = {
   id: "worker-only-env",
   rule:
@@ -138,6 +143,7 @@ export const workerOnlyEnv: JobRule = {
   },
 };
 
+/** Guardrail: a job's templates read only that job's Nomad variables and secrets, each by its literal path. */
 export const ownVariables: JobRule = {
   id: "own-variables",
   rule: "A job's templates read only its own Nomad variables and secrets, each by its literal path",

@@ -76,7 +76,7 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
     case "worker":
       return literalSources({ ...backend, BINGX_WS_ENABLED: "true", METRICS_PORT: String(WORKER_METRICS_PORT) });
     case "frontend":
-      // Set both names, because different pages of the frontend read different ones.
+      // Set the API's URL under both variable names, because different pages of the frontend read different names.
       return literalSources({ API_BASE_URL: serviceUrl(env, "api"), NEXT_PUBLIC_API_BASE_URL: serviceUrl(env, "api") });
     case "rl-service":
       return literalSources({

@@ -1,6 +1,6 @@
 /**
  * The awk programs that decide which restic snapshots to keep. They use awk because not every restic image has jq. They
- * read only their input, not even the clock, so retention depends solely on the repository's contents.
+ * do not read the clock, so retention depends solely on the repository's contents.
  */
 import { BASE_TAG_PREFIXES, SNAPSHOT_TAG } from "../../contracts/backup";
 import { STREAM_SNAPSHOT_TAG, TAG_PREFIXES } from "../../contracts/backup-stream";

@@ -8,7 +8,10 @@ import {
 } from "../../contracts/backup-stream";
 import { loadShellScript } from "../shell-script";
 
-/** Shell functions of the backup job's `restic` task that store base backups and streams, and link the two. */
+/**
+ * Shell functions of the backup job's `restic` task that store base backups and WAL streams as restic snapshots, and
+ * link them with tags.
+ */
 export const SNAPSHOT_FUNCTIONS: string = loadShellScript("constructs/jobs/backup-snapshots.sh", {
   STREAMS_FOLDER,
   CURRENT_STREAM_FILE,

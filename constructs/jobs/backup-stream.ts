@@ -47,7 +47,8 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
       constraints: [...onAppNodes(env), notOnNode(env.dataPlane.node)],
       ports: [],
       services: [],
-      // The allocation is lost with its node and restarted when the node returns. Both tasks resume from the volume.
+      // If the node is lost, the allocation is marked lost, and is restarted when the node returns. The `wal` and
+      // `mirror` tasks then resume from the backup volume.
       disconnect: { replace: true, reconcile: "best_score" },
       restart: RESTART_FOR_EVER,
       // Allow time to pull images, because this is the first job deployed to its node.
@@ -69,11 +70,11 @@ function replicationTimeoutSeconds({ dataPlane }: Environment): number {
 
 function sharedTaskSettings(env: Environment): Omit<TaskSpec, "name" | "image" | "resources"> {
   return {
-    // The stream is unencrypted, so only root may read it.
+    // The received WAL and objects are stored unencrypted, so only root may read them.
     user: "root",
     mount: { volume: "backups", destination: BACKUP_MOUNT },
     killSignal: "SIGTERM",
-    // Neither task has work to finish before it stops.
+    // A short kill timeout is enough: the `wal` and `mirror` tasks have no work to finish before they stop.
     killTimeout: Duration.seconds(5),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,

@@ -29,17 +29,20 @@ import { secretEnvTemplate } from "./templates";
  */
 const STEP_TIMEOUT = Duration.hours(1);
 /**
- * Time reserved at the end of each backup interval for the report and the next run's start. Intervals are at least five
- * minutes.
+ * Time reserved at the end of each backup interval for the `report` task and the next run's start. Intervals are at
+ * least five minutes.
  */
 const RUN_MARGIN = Duration.minutes(1);
 const RESERVE_MIB = String(BACKUP_DISK_RESERVE.mib);
 /**
- * Size of the ballast file, which is deleted when the disk is full. A prune must write a lock and a new index before it
- * frees space.
+ * Size of a placeholder file that reserves disk space, and is deleted when the disk is full. `restic prune` needs that
+ * space to write a lock and a new index before it frees any.
  */
 const BALLAST_MIB = "128";
-/** Allowed clock skew between the two nodes. Their clocks are synchronized, which the lease also depends on. */
+/**
+ * Allowed clock skew between the two app nodes. Their clocks are expected to be synchronized, as the worker lease also
+ * requires.
+ */
 const MAX_CLOCK_SKEW = Duration.minutes(2);
 const VAULT_CA_PATH = "local/vault-ca.pem";
 
@@ -202,8 +205,8 @@ function normalizePermission(setting: SnapshotPermission): SnapshotPermission {
 }
 
 /**
- * Returns the PEM of the CA that verifies Vault's certificate, if one is configured. A lab's CA file does not exist
- * until its first deploy, but neither does its Vault.
+ * Returns the PEM of the CA that verifies Vault's certificate, if one is configured. In a lab the CA file may be
+ * missing: like the lab's Vault, it does not exist until the first deploy.
  */
 function vaultCaPem(env: Environment): string | undefined {
   const { vault } = env.dataPlane.backup.clusterSnapshots;
@@ -225,8 +228,8 @@ function resticTask(env: Environment, lock: ImageLock): TaskSpec {
       RESTIC_REPOSITORY: LOCAL_REPOSITORY,
       RESTIC_PASSWORD_FILE: "/secrets/backup-key",
       KEY_BEFORE_FILE: "/secrets/backup-key-before",
-      // Use a fixed host name. The container's changes with every run, so restic would never group the snapshots
-      // together.
+      // Use a fixed restic host name. The container's host name changes with every run, so restic would never group the
+      // snapshots together.
       SNAPSHOT_HOST: env.nomad.namespace,
       KEEP_LAST: String(keepLast),
       KEEP_DAILY: String(keepDaily),
@@ -236,8 +239,8 @@ function resticTask(env: Environment, lock: ImageLock): TaskSpec {
       MAX_LAG_SECONDS: String(maxLag.seconds),
       NODE: "${node.unique.name}",
       DATA_NODE: env.dataPlane.node,
-      // The data node needs a larger reserve, because Postgres may retain up to maxSlotWal for the stopped WAL
-      // receiver.
+      // The data node needs more free disk space, because Postgres may retain up to maxSlotWal of WAL while the WAL
+      // receiver is stopped.
       DATA_NODE_RESERVE_MIB: String(Number(RESERVE_MIB) + Math.ceil(maxSlotWal.bytes / 2 ** 20)),
       BALLAST_MIB,
       CHECK_SECONDS: String(checkEvery.seconds),
@@ -267,7 +270,7 @@ function cleanupTask(env: Environment, lock: ImageLock): TaskSpec {
     ...common,
     name: "clean",
     image: imageReference(env.images.restic, lock.restic),
-    // Keep the manifest: it contains no data, and the report task reads it concurrently.
+    // Do not delete the backup's manifest: it contains no app data, and the `report` task reads it concurrently.
     entrypoint: [
       "/bin/rm",
       "-rf",

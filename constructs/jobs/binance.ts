@@ -81,7 +81,8 @@ export function binanceBackfillJob(env: Environment, lock: ImageLock): JobSpec {
   const backfill = (kind: string, index: number): TaskSpec => ({
     ...binanceTask(env, lock, JOBS.binanceBackfill, {
       BINANCE_BACKFILL_ENABLED: "true",
-      // Override Nomad's index, which is 0 for every backfill because each is a separate group.
+      // The app selects the kind of backfill by NOMAD_ALLOC_INDEX. Override it, because each backfill is a separate
+      // task group, so Nomad would set 0 for all.
       NOMAD_ALLOC_INDEX: String(index),
     }),
     name: kind,

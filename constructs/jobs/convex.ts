@@ -51,7 +51,8 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           CONVEX_CLOUD_ORIGIN: `http://${name("convex")}:${env.ports.convex}`,
           CONVEX_SITE_ORIGIN: `http://${name("convex-site")}:${env.ports.convexSite}`,
           POSTGRES_MAX_CONNECTIONS: String(env.dataPlane.postgres.convexPool),
-          // Any non-empty value enables this flag. The tailnet already encrypts the connection to Postgres.
+          // Any non-empty value lets Convex connect to Postgres without TLS. The tailnet already encrypts that
+          // connection.
           DO_NOT_REQUIRE_SSL: "true",
           DISABLE_BEACON: "true",
           // By default, old document revisions stay in Postgres, and so in every backup, for 14 days. Convex's own

@@ -6,9 +6,9 @@ import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 import { loadShellScript } from "../shell-script";
 
 /**
- * Shell condition that the first-boot permit exists and has not expired. It expires so that an unused permit cannot
- * initialize a volume months later. A refusal leaves the file in place, which shows a resumed deploy that the volume
- * was never initialized.
+ * Shell condition that the permit file (FIRST_BOOT_PERMIT), which allows initializing an empty volume, exists and has
+ * not expired. It expires so that an unused permit cannot initialize a volume months later. An expired permit is not
+ * deleted, so a resumed deploy can see that the volume was never initialized.
  */
 const VALID_PERMIT_CONDITION = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
 
@@ -18,7 +18,10 @@ function refusalCommands(program: string, volume: string): string {
   exit 78`;
 }
 
-/** The volume guard for Postgres, which needs bash and root. It runs initdb atomically if a first boot is permitted. */
+/**
+ * Shell fragment that refuses to start Postgres on an empty volume, or runs initdb atomically if a first boot is
+ * permitted. Requires bash and root.
+ */
 export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/first-boot-postgres.sh", {
   FIRST_BOOT_PERMIT,
   PERMITTED: VALID_PERMIT_CONDITION,
@@ -26,8 +29,8 @@ export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/first-boot
 }).trimEnd();
 
 /**
- * The volume guard for MinIO, in POSIX sh. MinIO formats a volume whose .minio.sys is empty, and resumes an interrupted
- * format.
+ * POSIX sh fragment that refuses to start MinIO on an empty volume, unless a first boot is permitted. MinIO formats a
+ * volume whose .minio.sys is empty, and resumes an interrupted format.
  */
 export const OBJECTSTORE_VOLUME_GUARD = `permit=/data/${FIRST_BOOT_PERMIT}
 if ${VALID_PERMIT_CONDITION}; then mkdir -p /data/.minio.sys; fi

@@ -9,17 +9,23 @@ import type { OutageSettings } from "../../runtime/guardian/observer";
 import { SIDE_HEADER } from "../gateway/haproxy";
 import { serviceUrl } from "./app-environment";
 
-/** Time between outage checks. It is short enough that several checks must fail before a page. */
+/**
+ * Time between the guardian's outage checks. It is short enough that several checks must fail before the operator is
+ * paged.
+ */
 const CHECK_INTERVAL = Duration.seconds(4);
-/** How long an outage must last before a page. A worker deploy or restart, including the lock delay, takes less. */
+/**
+ * How long an outage must last before the operator is paged. A worker deploy or restart, including Consul's lock delay,
+ * takes less.
+ */
 const PAGE_AFTER = Duration.seconds(20);
 /**
  * How long checks must pass before an outage is resolved. It spans more than two checks, so one success is not enough.
  */
 const RESOLVE_AFTER = Duration.seconds(10);
 /**
- * How long market data may be silent, in addition to the worker's flush interval. It leaves time to reconnect to the
- * exchange, and still pages within a minute.
+ * How long market data may be absent, in addition to the worker's flush interval. It leaves time to reconnect to the
+ * exchange, and still pages the operator within a minute.
  */
 const MAX_FEED_SILENCE = Duration.seconds(35);
 
@@ -29,7 +35,7 @@ export function outageSettings(env: Environment): OutageSettings {
   const host = (service: "postgres" | "objectstore"): string =>
     `${serviceName(service)}.service.${env.consul.domain}:${env.ports[service]}`;
   return {
-    // List each endpoint before those that depend on it, so that causes precede their effects.
+    // List each endpoint before those that depend on it, so that an outage's cause is reported before its effects.
     endpoints: [
       ...env.nodes.map(({ name, tailnetAddress }) => ({
         id: `node:${name}`,

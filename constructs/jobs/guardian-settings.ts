@@ -96,42 +96,56 @@ export interface GuardianPlaces {
  * seconds.
  */
 const PROBE_TIMEOUT = Duration.seconds(5);
-/** Timeout of a data read, which goes to Convex and may be slow. The app's own proxy waits three times as long. */
+/**
+ * Timeout of the guardian's data requests to the API, which query Convex and may be slow. The app's own proxy waits
+ * three times as long.
+ */
 const READ_TIMEOUT = Duration.seconds(15);
 /**
  * Bounds of the probe interval. The maximum detects an unhealthy service within 30 s; the minimum keeps the load
  * negligible.
  */
 const PROBE_INTERVAL = { longest: Duration.seconds(10), shortest: Duration.seconds(1) };
-/** Bounds of the data read interval. Reads are less frequent than probes, because each fetches up to 1,000 rows. */
+/**
+ * Bounds of the interval between the guardian's data requests. They are less frequent than health probes, because each
+ * fetches up to 1,000 rows.
+ */
 const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.seconds(1) };
-/** Bounds of the interval between ledger summaries. Entries are never deleted, so a watch period gets about 50. */
+/**
+ * Bounds of the interval between the guardian's summaries in the cutover ledger. Ledger entries are never deleted, so
+ * the cutover's watch period gets only about 50.
+ */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
 const SUMMARIES_PER_WATCH = 50;
 
 /**
- * Polling interval for system jobs. Each poll is two small reads and runs with a probe round, so a dead gateway is
- * re-evaluated within ten seconds.
+ * Polling interval for Nomad system jobs. Each poll is two small reads and runs with the guardian's health probes, so a
+ * failed gateway is re-evaluated within ten seconds.
  */
 const SYSTEM_JOB_POLL_INTERVAL = Duration.seconds(5);
 /**
- * Backoff between forced evaluations. A failing replacement allocation pulls its image, runs its hooks and fails within
- * 30 s. At the maximum, a broken image adds one allocation every ten minutes, and Nomad keeps each for hours.
+ * Backoff between the Nomad evaluations that the guardian forces for a failed system job. A failing replacement
+ * allocation pulls its image, runs its hooks and fails within 30 s. At the maximum, a broken image adds one allocation
+ * every ten minutes, and Nomad keeps each for hours.
  */
 const EVALUATION_BACKOFF = { first: Duration.seconds(30), longest: Duration.minutes(10) };
 /**
- * Number of forced evaluations before an alert. The backoffs of 30, 60 and 120 s add up to three and a half minutes.
+ * Number of Nomad evaluations that the guardian forces for a failed system job before it alerts. The backoffs of 30, 60
+ * and 120 s add up to three and a half minutes.
  */
 const ALERT_AFTER_EVALUATIONS = 3;
 
 /** Polling interval for jobs that Nomad has stopped retrying. Each poll is one small read per job. */
 const FAILED_JOB_POLL_INTERVAL = Duration.seconds(10);
 /**
- * Backoff between reverts. A job that still fails does so within seconds. The one-minute cap gets all jobs running
- * within two minutes after an outage ends.
+ * Backoff between the guardian's reverts of a job that Nomad has stopped retrying. A job that still fails does so
+ * within seconds. The one-minute cap gets all jobs running within two minutes after an outage ends.
  */
 const REVERT_BACKOFF = { first: Duration.seconds(15), longest: Duration.minutes(1) };
-/** Number of reverts before an alert, which is about two minutes. The alert says that the guardian keeps retrying. */
+/**
+ * Number of times that the guardian reverts a failed job before it alerts, which takes about two minutes. The alert
+ * says that the guardian keeps retrying.
+ */
 const ALERT_AFTER_REVERTS = 3;
 
 const REPLICATED_JOBS = [
@@ -140,14 +154,17 @@ const REPLICATED_JOBS = [
   ["rlService", JOBS.rlService],
 ] as const;
 const REBALANCE_POLL_INTERVAL = Duration.seconds(5);
-/** How long to wait before rebalancing, because a node that has just returned may fail again. */
+/** How long the guardian waits before it moves replicas back to a recovered node, which may fail again. */
 const REBALANCE_DELAY = Duration.seconds(15);
-/** Period in which a job's rebalancing attempts are limited. If the other node is full, more attempts gain nothing. */
+/**
+ * Period over which the guardian limits its attempts to spread a job's replicas across both nodes. If the other node is
+ * full, more attempts gain nothing.
+ */
 const REBALANCE_LIMIT_PERIOD = Duration.hours(1);
 
 /**
- * Samples that one guardian round yields for each trigger. It requests the API's health and data, the RL service's
- * health, the ingestion runs and the retry queue.
+ * Number of samples that each rollback trigger gets from one round of the guardian's checks. A round requests the API's
+ * health and data, the RL service's health, the ingestion runs and the retry queue.
  */
 const SAMPLES_PER_ROUND = {
   apiErrorRatio: 2,
@@ -158,7 +175,7 @@ const SAMPLES_PER_ROUND = {
 
 /**
  * Builds the guardian's settings from the environment.
- * @throws Error if a trigger's window is too short for its minimum number of samples
+ * @throws Error if a rollback trigger's time window is too short for its minimum number of samples
  */
 export function guardianSettings(env: Environment, places: GuardianPlaces): GuardianSettings {
   const { rollback, watch, guardianMode } = env.cutover;
@@ -244,7 +261,10 @@ function appNodeFilter({ nomad, nodes }: Environment): { readonly nodes?: readon
   return nomad.adopt ? { nodes: nodes.map(({ name }) => name) } : {};
 }
 
-/** Returns how often the guardian records the state of all triggers in the ledger, even if nothing has changed. */
+/**
+ * Returns how often the guardian records the state of all rollback triggers in the cutover ledger, even if nothing has
+ * changed.
+ */
 export function guardianSummaryInterval({ cutover }: Environment): Duration {
   return Duration.ms(clamp(cutover.watch.milliseconds / SUMMARIES_PER_WATCH, SUMMARY_INTERVAL));
 }
@@ -256,8 +276,8 @@ function triggerSettings({ window, threshold, minimumSamples, missingData }: Rol
 }
 
 /**
- * Returns the round interval, in milliseconds, at which a trigger's window holds twice its minimum samples, so that a
- * late round does not make the verdict inconclusive.
+ * Returns the interval between the guardian's checks, in milliseconds, at which a rollback trigger's time window holds
+ * twice its minimum number of samples. One late check then does not make the trigger's verdict inconclusive.
  */
 function roundIntervalMs(
   name: keyof typeof SAMPLES_PER_ROUND,
@@ -288,7 +308,7 @@ function numericWorkerSetting(env: Environment, key: string): number {
 
 /**
  * Returns the time after which the app abandons an unfinished ingestion run. If the app's timeout is disabled (0),
- * returns the watch period, so that no run counts as abandoned.
+ * returns the length of the cutover's watch period, so that no run counts as abandoned.
  */
 export function runTimeout(env: Environment): Duration {
   const minutes = numericWorkerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");

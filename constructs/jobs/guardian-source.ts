@@ -1,4 +1,4 @@
 import { programModules } from "./program";
 
-/** The guardian's modules, by file name. */
+/** Source text of the guardian program, by file name. */
 export const GUARDIAN_SOURCE: Readonly<Record<string, string>> = programModules("guardian");

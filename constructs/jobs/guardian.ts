@@ -95,7 +95,8 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
           ...secretAccess(env, JOBS.guardian),
           readsConsul: true,
           callsNomad: true,
-          // Measured with Bun 1.4: 59 MiB after 60 rounds. The trigger windows limit how many samples it keeps.
+          // Measured with Bun 1.4: 59 MiB after 60 rounds of checks. Memory is bounded, because the guardian keeps only
+          // the samples in each rollback trigger's time window.
           resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(256) },
           killSignal: "SIGTERM",
           killTimeout: Duration.seconds(10),

@@ -1,7 +1,7 @@
 /**
  * The object store job: a single MinIO server with Convex's five buckets, pinned to the node that has its volume. The
  * buckets are versioned and keep deleted objects for the retention period, so a backup always finds the objects that
- * its rows reference.
+ * its database rows reference.
  */
 import { imageReference, OBJECT_SERVER, type ImageLock } from "../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
@@ -87,7 +87,8 @@ function jsonTemplate(name: string, value: unknown): TemplateSpec {
 }
 
 /**
- * Bucket for the single marker object that the backup's mirror overwrites every second. It is therefore not versioned.
+ * Bucket for the single marker object that the backup's `mirror` task overwrites every second. The bucket is not
+ * versioned, because each write would add a version.
  */
 export const MARKER_BUCKET = "gvfx-backup-marker";
 
@@ -136,7 +137,8 @@ export const BACKUP_POLICY = {
       Resource: CONVEX_BUCKET_ARNS,
     },
     { Effect: "Allow", Action: ["s3:GetObject", "s3:GetObjectVersion"], Resource: CONVEX_OBJECT_ARNS },
-    // MinIO offers no narrower resource for one ordered subscription to several buckets.
+    // Allow listening on all buckets: MinIO has no narrower resource for a single, ordered event subscription to
+    // several buckets.
     { Effect: "Allow", Action: ["s3:ListenNotification"], Resource: ["arn:aws:s3:::*"] },
     { Effect: "Allow", Action: ["s3:PutObject"], Resource: [`arn:aws:s3:::${MARKER_BUCKET}/*`] },
   ],

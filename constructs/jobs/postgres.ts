@@ -15,13 +15,18 @@ import { secretEnvTemplate } from "./templates";
 
 /** Name of the database that the app connects to directly, without Convex. */
 export const APP_DATABASE = "gvfx";
+/** The Postgres role with which Convex connects. */
 export const CONVEX_ROLE = "convex";
+/** The Postgres role with which the app connects. */
 export const APP_ROLE = "gvfx";
 /** The Postgres role for backups. It may only use the replication protocol, and cannot query any table. */
 export const BACKUP_ROLE = "gvfx_backup";
 /** The replication slot that retains WAL for the receiver (runtime/wal-receiver.sh). */
 export const WAL_SLOT = "gvfx_wal";
-/** Prefix of the replication slot that labels a data directory with its stream's ID. That slot retains no WAL. */
+/**
+ * Name prefix of the replication slot that records which backup stream a data directory belongs to. The stream's ID
+ * follows the prefix. That slot retains no WAL.
+ */
 export const STREAM_SLOT_PREFIX = "gvfx_stream_";
 
 /**
@@ -58,7 +63,7 @@ export function convexDatabase(instance: string): string {
 /** Returns the Postgres server arguments that the continuous backup needs. */
 export function walArguments(maxSlotWal: Size): string[] {
   return [
-    // Invalidate a stopped receiver's slot before its WAL fills the disk.
+    // Limit the WAL that a replication slot retains, so that a stopped WAL receiver cannot fill the disk.
     "-c",
     `max_slot_wal_keep_size=${maxSlotWal.mib}MB`,
     // Compress full-page images, the part of the WAL that grows with the database's size instead of the write volume.

@@ -34,6 +34,7 @@ const LAB_PREPULL_INTERVAL = Duration.days(1);
  */
 const PULL_TIMEOUT = Duration.minutes(30);
 
+/** Builds the periodic job that pre-pulls every platform image onto every app node. */
 export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
   const [first, ...others] = distinctImages(env, lock);
   const interval = env.lab ? LAB_PREPULL_INTERVAL : PREPULL_INTERVAL;
@@ -60,7 +61,7 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-/** Returns each distinct image reference once, with the first role that uses it. */
+/** Returns each distinct image reference once, with the first image role (its key in images.lock.json) that uses it. */
 function distinctImages(env: Environment, lock: ImageLock): readonly [ImageToPull, ...ImageToPull[]] {
   const all = imageRolesOf(env).map((role) => ({ role, image: imageReference(env.images[role], lock[role]) }));
   const [first, ...others] = all.filter(

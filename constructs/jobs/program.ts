@@ -1,9 +1,12 @@
-/** Returns the programs in runtime/ as the text of a job's templates. */
+/** Loads the programs in runtime/ as text, for embedding in the templates of Nomad jobs. */
 import { SOURCE_ROOT } from "../../environments/source-root";
 import { loadShellScript } from "../shell-script";
 import { BUNDLES, loadBundle, type BundleName } from "./runtime-bundle.cjs";
 
-/** Checked for staleness once per process, because jobs and guardrails read a bundle repeatedly. */
+/**
+ * Cache of the esbuild bundles' text, by bundle name. Jobs and guardrails read a bundle repeatedly, so it is checked
+ * for staleness only once per process.
+ */
 const bundleTexts = new Map<BundleName, string>();
 
 function readBundle(output: string): string {
@@ -13,7 +16,10 @@ function readBundle(output: string): string {
   return bundleTexts.get(name)!;
 }
 
-/** Returns a bundle, or a shell script without its comments. @param file relative to runtime/, such as "backup.mjs" */
+/**
+ * Returns the text of a program in runtime/: an esbuild bundle, or a shell script without its comments.
+ * @param file relative to runtime/, such as "backup.mjs"
+ */
 export function programText(file: string): string {
   const text = file.endsWith(".sh") ? loadShellScript(`runtime/${file}`) : readBundle(file);
   if (text.includes("{{"))
@@ -23,7 +29,10 @@ export function programText(file: string): string {
   return text;
 }
 
-/** Returns a program's files by name. Each program is one file. @param folder relative to runtime/ */
+/**
+ * Returns a runtime program's bundled source text, keyed by its only file name, `<folder>.mjs`.
+ * @param folder the program's folder, relative to runtime/
+ */
 export function programModules(folder: string): Readonly<Record<string, string>> {
   return { [`${folder}.mjs`]: programText(`${folder}.mjs`) };
 }

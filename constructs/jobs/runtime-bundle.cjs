@@ -1,5 +1,6 @@
 "use strict";
-// Builds and caches the bundles of runtime/. CommonJS, so that plain Node scripts can use it too.
+// Builds and caches the esbuild bundles of the programs in runtime/. This file is CommonJS, so that plain Node scripts
+// can use it too.
 const { createHash, randomUUID } = require("node:crypto");
 const { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require("node:fs");
 const { dirname, extname, join, relative } = require("node:path");
@@ -18,17 +19,19 @@ const BUNDLES = {
 /** @typedef {keyof typeof BUNDLES} BundleName */
 
 /**
- * Returns the bundle of the current sources. esbuild starts only if the saved bundle is missing, stale or edited.
- * @param {string} root of the platform's sources
+ * Returns an up-to-date bundle of a runtime program. esbuild runs only if the cached bundle is missing, stale or
+ * edited.
+ * @param {string} root root directory of the platform's sources
  * @param {BundleName} name
- * @returns {{ text: string, file?: string }} no `file` if the sources are read-only
+ * @returns {{ text: string, file?: string }} `file` is omitted if the sources are read-only
  */
 function loadBundle(root, name) {
   const entry = `runtime/${BUNDLES[name].entry}`;
   const file = join(root, "runtime", BUNDLES[name].output);
   const recordFile = join(root, "dist", "runtime", `${name}.json`);
   const sources = hashSources(join(root, dirname(entry)), extname(entry));
-  // Covers inputs and output together, so a record never validates the bundle of a concurrent run on other sources.
+  // Hash the sources and the bundle together. The cached checksum then never matches a bundle that a concurrent process
+  // built from other sources.
   const checksum = (/** @type {string | Buffer} */ text, /** @type {string[]} */ dependencies) => {
     const hash = createHash("sha256").update(sources).update(text);
     for (const path of dependencies) hash.update(readFileSync(join(root, path)));
@@ -48,7 +51,7 @@ function loadBundle(root, name) {
 }
 
 /**
- * Returns the path of the current bundle, for callers that run or copy it.
+ * Returns the path of an up-to-date bundle file, for callers that run or copy it.
  * @param {string} root
  * @param {BundleName} name
  */
@@ -61,8 +64,9 @@ function bundleFile(root, name) {
 }
 
 /**
+ * Returns the SHA-256 of the names and contents of a folder's source files.
  * @param {string} folder
- * @param {string} extension of the files to hash
+ * @param {string} extension only files with this extension are hashed
  */
 function hashSources(folder, extension) {
   const hash = createHash("sha256");
@@ -72,10 +76,11 @@ function hashSources(folder, extension) {
 }
 
 /**
+ * Compiles a bundle, and lists the files whose change makes it stale.
  * @param {string} root
  * @param {string} entry relative to `root`
- * @returns {{ text: string, dependencies: string[] }} `dependencies`: the files that determine the text, other than
- * those in the entry point's folder
+ * @returns {{ text: string, dependencies: string[] }} `dependencies` omits the sources in the entry point's folder,
+ * which `hashSources` covers
  */
 function build(root, entry) {
   const { text, inputs } = compileRuntimeSource(root, entry);
@@ -92,7 +97,7 @@ function build(root, entry) {
 }
 
 /**
- * Writes atomically, so that a concurrent run never reads half a file.
+ * Writes a file atomically, so that a concurrent process never reads half of it. Returns false if the write fails.
  * @param {string} path
  * @param {string} text
  */

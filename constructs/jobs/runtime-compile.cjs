@@ -1,18 +1,24 @@
 "use strict";
-// Compiles a source in runtime/ to the text that a job delivers. A different text restarts the job, so the text must not
-// depend on comments, formatting, or where the platform is installed.
+// Compiles a source file in runtime/ to the text that is embedded in a Nomad job. A change of that text restarts the
+// job, so it must not depend on comments, formatting, or where the platform is installed.
 const { createHash } = require("node:crypto");
 const { readFileSync } = require("node:fs");
 const { basename, dirname, join } = require("node:path");
 const { compileSources } = require("../../environments/compile.cjs");
 
-/** Stands in for the version while the text is hashed. See runtime/version.ts. */
+/**
+ * Placeholder for a bundle's version, which is the hash of the text that contains this placeholder. See
+ * runtime/version.ts.
+ */
 const VERSION_PLACEHOLDER = "@@BUNDLE_VERSION@@";
 
-/** @typedef {{ text: string, inputs: string[] }} Compiled `inputs` are relative to the root */
+/**
+ * @typedef {{ text: string, inputs: string[] }} Compiled the compiled text, and its source files relative to the root
+ */
 
 /**
- * @param {string} root of the platform's sources
+ * Compiles a TypeScript, CSS or HTML entry point to a single text without comments.
+ * @param {string} root root directory of the platform's sources
  * @param {string} entry a .ts, .css or .html file, relative to `root`
  * @returns {Compiled}
  */
@@ -22,7 +28,8 @@ function compileRuntimeSource(root, entry) {
   if (entry.endsWith(".html")) return { text: minifyHtml(contents), inputs: [entry] };
   const isStyle = entry.endsWith(".css");
   const { outputFiles, metafile } = compileSources({
-    // Given a path, esbuild would wrap an entry point without exports as CommonJS, which is this package's type.
+    // Pass the source on stdin. Given a path, esbuild would wrap an entry point without exports as CommonJS, which is
+    // this package's module type.
     stdin: { contents, resolveDir: dirname(path), sourcefile: basename(path), loader: isStyle ? "css" : "ts" },
     absWorkingDir: root,
     format: "esm",
@@ -39,8 +46,8 @@ function compileRuntimeSource(root, entry) {
 }
 
 /**
- * Prints minified code with one statement per line, so that stack traces and plan diffs are readable. A single pass
- * would keep the source's line breaks and some of its comments.
+ * Reformats minified code with one statement per line, so that stack traces and plan diffs are readable. Without
+ * minifying first, esbuild would keep the source's line breaks and some of its comments.
  * @param {string} minified
  * @param {"js" | "css"} loader
  * @returns {string}

@@ -46,7 +46,8 @@ export function pinnedToData(env: Environment, job: StatefulJob): JobSpec {
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       disconnect: STAYS_WHERE_IT_IS,
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
-      // There is no other replica to drain to. One second is enough to deregister the service before the server stops.
+      // A singleton has no other replica to take its traffic, so a longer shutdown delay gains nothing. One second is
+      // enough to deregister the service.
       shutdownDelay: Duration.seconds(1),
       ...(job.volume ? { volume: job.volume } : {}),
       tasks: job.tasks,

@@ -44,7 +44,7 @@ export function leaseSettings(env: Environment) {
     childMetricsUrl: `http://127.0.0.1:${WORKER_METRICS_PORT}/metrics`,
     // Docker gives the container its own PID namespace.
     containment: "container",
-    // The worker runs on Bun, which can load the kernel-timer fence.
+    // The worker runs on Bun, which can set up the fence: a kernel timer that kills the worker when its lease expires.
     fence: "kernel-timer",
     ...(env.egress ? { egress: { addresses: env.egress.addresses, askedAt: env.egress.askedAt } } : {}),
     timing: {
@@ -73,8 +73,8 @@ export function leaseTemplates(env: Environment): TemplateSpec[] {
 }
 
 /**
- * Returns the URLs of the Consul servers that the lease program falls back to. Returns none if the fallback is
- * disabled, or if they use HTTPS and there is no CA to verify them.
+ * Returns the URLs of the Consul servers that the lease program uses when the local agent fails. Returns none if that
+ * fallback is disabled, or if the servers use HTTPS and there is no CA to verify them.
  */
 function fallbackServerUrls(env: Environment): string[] {
   const { consul, lease } = env;

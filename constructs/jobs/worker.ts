@@ -1,4 +1,4 @@
-/** The worker job: the single process that ingests market data and reconciles. It places no orders. */
+/** The worker job: the single process that ingests market data and reconciles trades. It places no orders. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { workerKillTimeout } from "../../contracts/singleton";
@@ -13,8 +13,8 @@ import { variablesHash } from "./templates";
 import { LEASE_PORT, leasedCommand, leaseTemplates } from "./worker-lease";
 
 /**
- * Delay before the worker is restarted. It can be short, because the lease prevents a second worker and waiting for the
- * lease is free. It is not 0, which would retry a broken program in a tight loop.
+ * Delay before the worker is restarted. It can be short, because the lease prevents a second active worker, and a
+ * restarted one simply waits for the lease. It is not 0, which would retry a broken program in a tight loop.
  */
 const RESTART_DELAY = Duration.seconds(1);
 /**
@@ -50,7 +50,8 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       name: "worker",
       constraints: onAppNodes(env),
       ports: [{ label: "metrics", to: LEASE_PORT }],
-      // A worker on standby counts as healthy. Otherwise no deployment could succeed while legacy owns the worker.
+      // A worker that is waiting for the lease counts as healthy. Otherwise no deployment could succeed while the
+      // legacy host runs the worker.
       services: [
         {
           name: serviceName("worker"),
@@ -62,8 +63,8 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       restart: { attempts: MAX_FAILURES_PER_MINUTE, interval: Duration.minutes(1), delay: RESTART_DELAY, mode: "fail" },
       // Use a constant delay, because backing off gains nothing. Five seconds is Nomad's minimum.
       reschedule: { delay: Duration.seconds(5), delayFunction: "constant" },
-      // Replace the worker as soon as its node is lost; the replacement waits on standby until the lease is free. Keep
-      // the replacement when the node returns, because the original has been told to stop.
+      // Replace the worker as soon as its node is lost; the replacement waits until the lease is free. Keep the
+      // replacement when the node returns, because Nomad has already marked the original allocation to stop.
       disconnect: { replace: true, reconcile: "keep_replacement" },
       update: updatePolicy(env),
       // The worker has no callers, so it needs no delay, but Nomad warns about 0. It keeps running during this second,

@@ -56,8 +56,8 @@ export class ExistingAgents extends Construct {
   }
 
   /**
-   * Returns a Consul server configuration with ACLs enabled. Other settings keep Consul's defaults, so that doctor has
-   * changes to request.
+   * Returns a Consul server configuration with ACLs enabled. Other settings keep Consul's defaults, so that `gvfx
+   * doctor` finds settings to report.
    */
   private consulConfig(name: string, address: string): string {
     return `node_name = "${name}"

@@ -18,7 +18,8 @@ export class HostKey extends Construct {
 
   constructor(scope: Construct, id: string, { name, containerId }: HostKeyProps) {
     super(scope, id);
-    // replace_triggered_by ignores a container that is created because the previous one has disappeared.
+    // Track the container's ID in a separate resource. If the key's replace_triggered_by named the container itself,
+    // recreating a container that was deleted outside Terraform would not replace the key.
     const machine = new TerraformData(this, "machine", { triggersReplace: { containerId } });
     const key = new PrivateKey(this, "key", {
       algorithm: "ECDSA",

@@ -6,7 +6,7 @@
 import type { Lab } from "../../environments/schema";
 import { containerAddress } from "./names";
 
-/** The container engine's gateway address. `containerAddress` uses only the last octet. */
+/** Input to `containerAddress` that yields the container network's gateway address. Only its last octet is used. */
 const ENGINE_GATEWAY = "0.0.0.1";
 const REPLY_TABLE = 100;
 
@@ -19,7 +19,7 @@ export function isolationScript(lab: Lab, address: string, published: readonly {
   const isExchange = address === tailnetAddress;
   return [
     "set -e",
-    // The exchange's machine simulates the internet, and forwards no traffic further.
+    // The simulated exchange's machine acts as the lab's internet, and forwards no traffic further.
     lab.tailnet && publicAddress && !isExchange
       ? `ip route replace default via ${containerAddress(lab, tailnetAddress)}`
       : "ip route replace unreachable default",

@@ -1,4 +1,4 @@
-/** SSH credentials for the lab's machines. LabStack creates them, and foundation uses them. */
+/** SSH credentials for the lab's machines. The lab stack creates them, and the foundation stack uses them. */
 import type { Construct } from "constructs";
 import { FromOtherStack } from "../state/platform-stack";
 

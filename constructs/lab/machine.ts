@@ -67,7 +67,8 @@ export interface LabMachineProps extends LabNetworkProps {
   readonly aliases?: string[];
   /**
    * Ports to publish on the host's loopback.
-   * @default the machine's entries in `lab.published`; none on a tailnet, where the operator has a device
+   * @default the machine's entries in `lab.published`; none on a tailnet, where the operator's tailnet device forwards
+   * them
    */
   readonly published?: readonly { readonly port: number; readonly on: number }[];
   /**
@@ -172,7 +173,7 @@ export class LabMachine extends Construct {
       ...this.networkSettings(props),
       name: `${containerName(name)}-tailnet`,
       image: memberImage,
-      // Wait for the auth key, which the control server may still be creating.
+      // Wait for the Tailscale auth key, which the headscale control server may still be creating.
       entrypoint: [
         "/bin/sh",
         "-c",

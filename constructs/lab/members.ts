@@ -1,4 +1,4 @@
-/** Members of the lab's tailnet, and who owns each machine before foundation is deployed. */
+/** The devices on the lab's tailnet, with the user or tags that own each before the foundation stack is deployed. */
 import type { Lab } from "../../environments/schema";
 import { tailnetTags, witnessTags, type TailnetEnvironment } from "../tailnet/policy";
 
@@ -8,9 +8,9 @@ export const OUTSIDE = "tag:outside";
 /** Tag of an exit node that was on the tailnet before the platform. */
 export const EXIT = "tag:exit";
 
-/** Name of the additional Nomad client. Like RELEASES, it exists only in the lab with existing machines. */
+/** Name of the additional Nomad client's machine. It exists only in a lab that simulates an existing Nomad cluster. */
 export const CLIENT = "client-1";
-/** Name of the machine that serves release downloads in the lab with existing machines. */
+/** Name of the machine that serves release downloads, in a lab that simulates an existing Nomad cluster. */
 export const RELEASES = "releases";
 
 /** A tailnet user who is in none of the platform's groups. */

@@ -68,7 +68,8 @@ export class LabTailnet extends Construct {
         {
           path: "/etc/headscale/members",
           content: labMembers(environment, lab)
-            // The witness gets no owner here, because it joins with foundation's auth key.
+            // Create no auth key for the witness here, because it joins with the auth key that the foundation stack
+            // creates.
             .map(({ name, address: wanted, owner }) =>
               [name, wanted, name === environment.witness.name && !lab.existing ? "-" : owner].join(" ").concat("\n"),
             )
@@ -152,14 +153,16 @@ function existingPolicy(environment: TailnetEnvironment): object {
           `tcp:${new URL(consul.address).protocol === "https:" ? CLUSTER_PORTS.consulHttps : CLUSTER_PORTS.consulHttp}`,
         ],
       },
-      // The nodes are the operator's own devices until foundation has checked and tagged them.
+      // Let the operator use SSH between their own devices, which include the nodes until the foundation stack has
+      // checked and tagged them.
       { src: [operator], dst: [operator], ip: [`tcp:${CLUSTER_PORTS.ssh}`] },
       { src: [operator], dst: [vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
       // headscale lists a machine, even an exit node, only to members that may reach it.
       { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },
     ],
     autoApprovers: { exitNode: [EXIT] },
-    // Cached network maps keep a machine's address and peers if it boots while the control server is down.
+    // Enable Tailscale's network map cache, so that a machine keeps its address and peers if it boots while the control
+    // server is down.
     nodeAttrs: [{ target: ["*"], attr: ["cache-network-maps"] }],
   };
 }

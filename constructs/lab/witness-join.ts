@@ -31,12 +31,14 @@ export class WitnessJoin extends Construct {
     const { name, tailnetAddress } = environment.witness;
     this.joined = new TerraformData(this, "key", {
       triggersReplace: { machine: machineId },
-      // Terraform suppresses the output of a command that receives a secret, so the wait is a separate command.
+      // Terraform suppresses the output of a command that receives a secret, so a separate command waits for the
+      // witness to join.
       provisioners: [
         inside(name, WRITE_AUTH_KEY_SCRIPT, { KEY: tailnet.witnessAuthKey }),
         inside(name, `address=${tailnetAddress}\n${WAIT_FOR_JOIN_SCRIPT}`),
       ],
-      // The control server restarts to assign the witness's address, so no other request to it may be in flight.
+      // Run after the nodes are tagged: the control server restarts to assign the witness's address, so no other
+      // request to it may be in flight.
       dependsOn: tailnet.nodes,
     });
   }

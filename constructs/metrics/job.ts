@@ -46,7 +46,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       kind: "singleton",
       name: "metrics",
       constraints: onAppNodes(env),
-      // Use an affinity instead of a constraint, because the data node may be the only node left.
+      // Avoid the data node with an affinity instead of a constraint, because it may be the only node left.
       avoidsNode: env.dataPlane.node,
       ports: [
         { label: "screen", to: PROMETHEUS_PORT, static: env.metrics?.port ?? PROMETHEUS_PORT },
@@ -69,7 +69,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       restart: RESTART_FOR_EVER,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       disconnect: STAYS_WHERE_IT_IS,
-      // Allow time to migrate the history, or to pull the images onto a replaced node.
+      // Allow time to migrate Prometheus' data to a new allocation, or to pull the images onto a replaced node.
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
       // Nomad warns about a shutdown delay of 0.
       shutdownDelay: Duration.seconds(1),
@@ -126,8 +126,8 @@ function exporterTask(env: Environment, lock: ImageLock): TaskSpec {
     name: "postgres",
     image: imageReference(env.images.postgresExporter, lock.postgresExporter),
     entrypoint: ["/bin/postgres_exporter"],
-    // Exporter versions before 0.20 read this variable. The equivalent flag is unusable: 0.20 replaced it with one that
-    // they reject.
+    // Exporter versions before 0.20 read this variable. The equivalent flag cannot be used, because 0.20 renamed it and
+    // older versions reject the new name.
     env: { PG_EXPORTER_DISABLE_SETTINGS_METRICS: "true" },
     // The wal collector needs pg_monitor, which the app's role must not have.
     args: ["--disable-default-metrics", "--no-collector.wal", "--extend.query-path=/local/queries.json"],

@@ -5,7 +5,7 @@ import type { Environment } from "../../environments/schema";
 
 /** PromQL for the fraction of gateway requests that returned a 5xx status in the last five minutes. */
 export const ERROR_RATIO = `sum(rate(haproxy_frontend_http_responses_total{code="5xx"}[5m])) / sum(rate(haproxy_frontend_http_requests_total[5m]))`;
-/** PromQL for the outages that the guardian reports, by finding. */
+/** PromQL for the outages that the guardian reports, with one series per kind of outage (the `finding` label). */
 export const OUTAGES = "max by (finding) (gvfx_guardian_outage)";
 /** PromQL that is 1 for the node on which the worker is active. */
 export const WORKER_RUNS = `max by (node) (gvfx_worker_lease_phase{phase="active"})`;

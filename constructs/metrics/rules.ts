@@ -43,7 +43,8 @@ export function alertRules(env: Environment): AlertRule[] {
   const errors = env.cutover.rollback.apiErrorRatio.threshold;
   return [
     {
-      // This alert is only for the dashboard. The guardian has already paged for the outage, and does not forward it.
+      // The Outage alert is only for the dashboard. The guardian has already paged the operator for the outage, and
+      // does not forward this alert.
       alert: "Outage",
       expr: OUTAGES,
       for: Duration.seconds(0),

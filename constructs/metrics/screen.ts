@@ -6,6 +6,7 @@ import type { Environment } from "../../environments/schema";
 import { ERROR_RATIO, OUTAGES, questions, WORKER_RUNS } from "./measures";
 import { RENEW_WITHIN } from "./rules";
 
+/** One graph of the dashboard, with its PromQL query. */
 export interface Panel {
   readonly title: string;
   readonly expr: string;
@@ -16,6 +17,7 @@ export interface Panel {
   readonly limit?: number;
 }
 
+/** A titled group of dashboard panels. */
 export interface Section {
   readonly title: string;
   readonly panels: readonly Panel[];

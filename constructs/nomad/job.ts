@@ -95,8 +95,9 @@ export function unpinnedImages(job: JobSpec): string[] {
 }
 
 /**
- * Returns a precondition that allows a plan but fails the apply, because timestamp() is unknown until apply. The
- * Terraform local exists only because a condition must reference another object.
+ * Returns a precondition for a job with unpinned images. It allows a plan but fails the apply, because it uses
+ * timestamp(), which is unknown until apply. The Terraform local exists only because a condition must reference another
+ * object.
  */
 function unpinnedImagePrecondition(
   scope: Construct,

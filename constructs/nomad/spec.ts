@@ -81,7 +81,10 @@ export interface PeriodicGroup extends GroupBase {
   readonly kind: "periodic";
   /** Time between runs, counted from midnight UTC. It must divide an hour or a day evenly. */
   readonly interval: Duration;
-  /** Runs the tasks independently, so that one failure does not stop the others. @default they are steps of one run */
+  /**
+   * Runs the tasks independently, so that one failure does not stop the others.
+   * @default the tasks share one allocation and fail together
+   */
   readonly parallel?: true;
   readonly ports: readonly [];
   readonly services: readonly [];

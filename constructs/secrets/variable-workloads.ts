@@ -31,7 +31,7 @@ export class VariableWorkloads extends Construct {
   }
 }
 
-/** Returns read access to a job's own secret variables, by exact path and without globs. */
+/** Returns Nomad ACL rules that let a job read its own secret variables, by exact path and without globs. */
 export function secretReaderRules(namespace: string, job: JobName): NomadRules {
   const paths = secretPathsFor(job).map((path) => [secretVariable(path), { capabilities: ["read"] }] as const);
   return { namespace: { [namespace]: { variables: { path: Object.fromEntries(paths) } } } };

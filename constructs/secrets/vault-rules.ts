@@ -18,8 +18,8 @@ export { jobsWithSecrets } from "../../contracts/secrets";
 export const RAFT_SNAPSHOT_PATH = "sys/storage/raft/snapshot";
 
 /**
- * Returns read access to the current version of a job's secrets. With `raftSnapshots`, the backup job may also take
- * Vault snapshots.
+ * Returns Vault rules that let a job read the current version of its secrets. With `raftSnapshots`, the backup job may
+ * also take Vault snapshots.
  */
 export function jobRules(
   mount: string,

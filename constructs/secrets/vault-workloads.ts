@@ -56,8 +56,8 @@ export class VaultWorkloads extends Construct {
       type: "kv",
       options: { version: "2" },
       description: "Secrets of tv-goldviewfx",
-      // Use count = 0 instead of omitting the resource. If the mount is in the state, the plan then fails instead of
-      // destroying it.
+      // For an existing KV mount, use count = 0 instead of omitting the resource. If Terraform managed the mount
+      // before, `prevent_destroy` then fails the plan instead of destroying the mount.
       ...(props.existingKvMount ? { count: 0, lifecycle: { preventDestroy: true } } : { lifecycle }),
     });
 

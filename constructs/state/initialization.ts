@@ -4,6 +4,7 @@ import { basename, dirname, join, normalize } from "node:path";
 import * as z from "zod";
 import type { EnvironmentInput } from "../../environments/schema";
 
+/** An environment's Terraform state backend settings. */
 export type Backend = EnvironmentInput["backend"];
 
 const backendSchema = z.discriminatedUnion("type", [

@@ -1,6 +1,6 @@
 /**
- * Detects a lost Terraform state. Nomad's CA file shows that foundation was deployed, so an empty state is then a lost
- * state, not a first deploy.
+ * Detects a lost Terraform state. If Nomad's CA file exists, the foundation stack has been deployed, so an empty state
+ * means that the state was lost.
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,8 +22,8 @@ export function missingStateError({ name, nomad: { authorityFile } }: Environmen
 }
 
 /**
- * Returns an error if a deployed environment's local state is missing. A stack that has its own state can be deployed
- * without foundation's.
+ * Returns an error if a deployed environment's local Terraform state is missing. Any stack whose own state exists can
+ * be deployed without the foundation stack's state.
  */
 export function findMissingState(env: Environment, stack: string): ProblemError | undefined {
   const { backend, nomad } = env;

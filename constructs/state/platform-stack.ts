@@ -57,7 +57,8 @@ export function danglingReferences(stacks: readonly (readonly [id: string, text:
   const declared = stacks.map(([id, text]) => [id, new Set(declaredAddresses(text))] as const);
   return stacks.flatMap(([id, text]) => {
     const own = declared.find(([other]) => other === id)![1];
-    // One pass finds every `.name.`, so the text is searched only for the few addresses that it may contain.
+    // For speed, collect every `.name.` segment in one pass, and search the text only for the addresses whose resource
+    // name is among them.
     const segments = new Set(text.match(/\.[^.\s"]+(?=\.)/g));
     const mentions = (address: string) =>
       segments.has(address.slice(address.lastIndexOf("."))) && text.includes(`${address}.`);

@@ -17,7 +17,8 @@ export function withFastResolution<T>(work: () => T): T {
     try {
       return resolveTokens(value, options);
     } catch {
-      // Resolve again with cdktf alone: its error names the path of the bad value only if it starts from the root.
+      // After an error, repeat the resolution with cdktf's own resolver, whose error names the invalid value's full
+      // path only if it starts from the root.
       return resolveWithCdktf(value, options);
     }
   };

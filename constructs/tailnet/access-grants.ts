@@ -133,8 +133,8 @@ function clusterGrants(environment: TailnetEnvironment, tags: TailnetTags): Acce
       purpose: "Consul agents reach their servers; the worker renews its lease",
     },
     { src: consul, dst: agents, ip: gossip, purpose: "Consul servers gossip with the agents" },
-    // Needed only if a Consul server runs on a node. Otherwise tagging the nodes does not affect the operator's own
-    // rules between the servers.
+    // The grant between Consul servers is needed only if one of them runs on a node. Otherwise the operator's own rules
+    // for those servers still apply after the nodes are tagged.
     ...(consulServersOnNodes(environment).length > 0
       ? [
           {

@@ -2,10 +2,10 @@
  * Tailnet policy tests: the connections that must be allowed and denied. Tailscale runs them on every policy change.
  * They are written separately from the grants, because derived tests would repeat any mistake in the grants.
  *
- * Before the first deploy the nodes have no tags, and a test that depends on a device would reject the policy that
- * defines those tags. A test therefore names an address only to accept what a grant allows for that address. An entry
- * without an address or a shared tag targets either the platform's tags or other tags, never both, because merge.ts
- * determines an entry's owner from its tags.
+ * Before the first deploy the nodes have no tags, so a test that relied on a device's tags would make Tailscale reject
+ * the policy that defines them. An IP address therefore appears only in accept tests for connections that a grant
+ * allows for that address. A test without an address or a shared tag targets either the platform's tags or other tags,
+ * never both, because merge.ts decides from a test's tags whether the platform owns it.
  */
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS as DYNAMIC } from "../../contracts/services";
 import { legacyPorts, metricsPort, serverSshPorts, sshPort } from "./access-grants";
@@ -27,8 +27,8 @@ import {
 const hostPortTargets = (hosts: string | readonly string[], ...ports: readonly number[]): string[] =>
   [hosts].flat().flatMap((host) => unique(ports).map((port) => `${host}:${port}`));
 /**
- * Returns the selectors that are not addresses. Denials cannot be tested for an address, because they depend on the
- * operator's rules for the device's owner.
+ * Returns the policy selectors that are not IP addresses. Deny tests cannot use an address, because its access also
+ * depends on the operator's rules for the user who owns the device.
  */
 const tagsAmong = (selectors: readonly string[]): string[] => unique(selectors.filter((it) => !isAddress(it)));
 const accept = (src: string, proto: "tcp" | "udp", ...targets: readonly string[]): AccessTest => ({
@@ -42,6 +42,7 @@ const deny = (src: string, proto: "tcp" | "udp", ...targets: readonly string[]):
   deny: targets,
 });
 
+/** Returns the tests that the platform adds to the tailnet policy. */
 export function accessTests(environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
   return [
     ...peopleTests(environment, tags),
@@ -52,8 +53,8 @@ export function accessTests(environment: TailnetEnvironment, tags: TailnetTags):
 }
 
 /**
- * Returns the tags by which a deny test names the Consul servers. Servers on the nodes are named by the nodes' server
- * tag.
+ * Returns the tags that identify the Consul servers in Tailscale deny tests. Consul servers that run on the nodes are
+ * identified by the nodes' server tag.
  */
 function consulTags(environment: TailnetEnvironment, tags: TailnetTags): string[] {
   return tagsAmong([
@@ -65,7 +66,10 @@ function consulTags(environment: TailnetEnvironment, tags: TailnetTags): string[
 const vaultDenyTargets = (environment: TailnetEnvironment): string[] =>
   hostPortTargets(tagsAmong(vaultServers(environment)), P.vault);
 
-/** Returns tests that deny a source access to Consul and Vault. The platform's own tags are in a separate entry. */
+/**
+ * Returns Tailscale policy tests that `src` cannot reach Consul or Vault. Targets with the platform's own tags get a
+ * separate test.
+ */
 function denyConsulAndVault(src: string, environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
   const ports = [P.consulRpc, ...consulApiPorts(environment)];
   const consul = consulTags(environment, tags);
@@ -91,8 +95,8 @@ function denyConsulAndVault(src: string, environment: TailnetEnvironment, tags: 
 }
 
 /**
- * Returns the source for tests of user access: the users' group. Tailscale's tests do not support autogroups, so for
- * `autogroup:member` it returns a member who is not an operator, or undefined if there is none.
+ * Returns the `src` for Tailscale policy tests of user access: the users' group. Those tests do not support autogroups,
+ * so for `autogroup:member` it returns a member who is not an operator, or undefined if there is none.
  */
 function userTestSource({
   tailnet: { userGroup, userGroupMembers, operators },
@@ -135,8 +139,8 @@ function peopleTests(environment: TailnetEnvironment, tags: TailnetTags): Access
           ),
           ...denyConsulAndVault(user, environment, tags),
         ];
-  // Tailscale's tests do not count an owner or administrator as a member, so allowed access can be tested only for a
-  // group.
+  // Tailscale's policy tests do not count the tailnet's owner or administrators as `autogroup:member`, so accept tests
+  // are added only if the users are a named group.
   const userReach = user?.startsWith("group:")
     ? [
         accept(user, "tcp", ...hostPortTargets(tags.app, ports.frontend, ports.api, P.dns)),
@@ -249,7 +253,7 @@ function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): Acc
     // A Nomad client needs only a server's RPC port, never its gossip port or HTTP API.
     deny(tags.app, "tcp", ...hostPortTargets(tags.server, ...ssh, P.nomadHttp, P.nomadSerf)),
     deny(tags.app, "udp", ...hostPortTargets(tags.server, P.nomadSerf)),
-    // The witness has both tags, and neither may give it access to the app or to secrets.
+    // The witness has the witness tag and the server tag, and neither may give it access to the app or to secrets.
     ...[tags.witness, tags.server].flatMap((src) => [
       deny(src, "tcp", ...app, ...data),
       deny(src, "tcp", ...vaultDenyTargets(environment)),
@@ -273,7 +277,8 @@ function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): Acc
           ...denyConsulAndVault(tailnet.reviewTag, environment, tags),
         ]
       : []),
-    // The stranger tag represents any other device, so this also catches rules for "*" or for all tagged devices.
+    // No device has the `stranger` tag. Testing it as a source also detects rules that grant access to "*" or to all
+    // tagged devices.
     deny(
       tags.stranger,
       "tcp",

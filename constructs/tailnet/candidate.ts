@@ -8,6 +8,7 @@ import type { TailnetEnvironment } from "./policy";
 import { overlaps, portRanges } from "./ports";
 import { unique } from "./selectors";
 
+/** The tailnet's current policy file, parsed from JSON. */
 export type LivePolicy = Readonly<Record<string, unknown>>;
 
 const asObject = (value: unknown): LivePolicy =>

@@ -17,11 +17,11 @@ export const LOCAL = {
   merged: "tailnet_merged",
   /** The policy text that is sent to Tailscale. */
   policy: "tailnet_policy",
-  /** The three nodes, with their devices' current addresses, tags and owner. */
+  /** The three nodes, with the current addresses, tags and owner of their tailnet devices. */
   nodes: "tailnet_nodes",
-  /** IPv4 addresses of the devices that have each of the operator's own tags. */
+  /** IPv4 addresses of the tagged devices, by tag, for the tags that the platform does not use. */
   carriers: "tailnet_carriers",
-  /** The node addresses that each IP set contains. */
+  /** The nodes' addresses that each IP set of the tailnet policy contains. */
   ipSets: "tailnet_ip_sets",
   /** The operator's ACLs and grants, normalized to one structure. */
   operatorRules: "tailnet_operator_rules",
@@ -31,7 +31,7 @@ export const LOCAL = {
   lapsingRules: "tailnet_lapsing_rules",
 } as const;
 
-/** Locals by their key in {@link LOCAL}. */
+/** Values of Terraform locals, by their key in {@link LOCAL}. */
 export type Locals = Partial<Record<keyof typeof LOCAL, unknown>>;
 
 /** Wraps HCL in a single-line Terraform interpolation. */

@@ -110,8 +110,8 @@ export class Tailnet extends Construct {
   }
 
   /**
-   * Single-use auth key with which the witness joins. It is a token, whose value exists only during apply and in the
-   * state.
+   * Single-use Tailscale auth key with which the witness joins. It is a Terraform token, whose value exists only during
+   * apply and in the state.
    */
   get witnessAuthKey(): string {
     return this.requireKey().key;
@@ -210,7 +210,7 @@ export class Tailnet extends Construct {
     const client = environment.tailnet.oauthClientTag;
     const tags = new DeviceTags(this, `tags-${node.name}`, {
       deviceId,
-      // Keep the device's other tags, and with them the access that the operator grants to those tags.
+      // Keep the device's other tags, so that it keeps the access that the operator's rules grant to them.
       tags: Token.asList(expression(wanted)),
       dependsOn: [policy],
       ...(client && { lifecycle: { precondition: [clientOwnsTags(client, node.name, tagsOf(device), wanted)] } }),
@@ -233,8 +233,8 @@ function existingDevices(environment: TailnetEnvironment): ExistingDevice[] {
 }
 
 /**
- * Returns a precondition that the OAuth client may set all of a device's tags. The API sets all tags at once, and a
- * client may set only its own tag and the tags that it owns.
+ * Returns a precondition that the Tailscale OAuth client may set all of a device's tags. The API sets all tags at once,
+ * and a client may set only its own tag and the tags that its tag owns.
  */
 function clientOwnsTags(
   client: string,

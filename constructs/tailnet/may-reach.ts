@@ -1,4 +1,4 @@
-/** Evaluates the platform's own grants and tests. */
+/** Determines which connections the platform's tailnet grants allow, without calling Tailscale. */
 import type { TailnetPolicy } from "./policy";
 
 /** Matches an entry of a grant's `ip`, such as "tcp:4647" or "udp:8301-8302". */
@@ -26,18 +26,17 @@ export function admits(entry: string, proto: string, port: number): boolean {
   return match !== null && match[1] === proto && Number(match[2]) <= port && port <= Number(match[3] ?? match[2]);
 }
 
+/** Returns the host of a policy test's `host:port` target. */
 export function hostOf(target: string): string {
   return TARGET.exec(target)?.groups?.host ?? target;
 }
 
+/** Returns the port of a policy test's `host:port` target. */
 export function portOf(target: string): number {
   return Number(TARGET.exec(target)?.groups?.port);
 }
 
-/**
- * Returns every selector (`way`: a tag or address) through which a grant reaches a device that has `tag`, with the
- * device's name.
- */
+/** Returns, for each device that has `tag`, its name and every tag or address (`way`) by which a grant can match it. */
 export function namesOfDevices(
   { devices }: Pick<TailnetPolicy, "devices">,
   tag: string,

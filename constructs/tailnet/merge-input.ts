@@ -4,6 +4,7 @@ import type { MergeSubject } from "./merge";
 import type { RenderedPolicy } from "./policy";
 import { holds, nodesOfSets, type Reach } from "./reach";
 
+/** Terraform expressions that read the tailnet's current policy file. */
 export interface LivePolicy {
   /** HCL expression of the live policy as JSON text. */
   readonly json: string;
@@ -14,11 +15,11 @@ export interface LivePolicy {
 export interface MergeInput extends LivePolicy {
   readonly policy: RenderedPolicy;
   readonly ownedTags: readonly string[];
-  /** The owned tags whose devices are approved as exit nodes. @default none */
+  /** The platform's tags whose devices are approved as exit nodes. @default none */
   readonly exitNodes?: readonly string[];
-  /** Tags that the platform does not own, but that its tests target. */
+  /** Tags that the platform does not own, but that appear as destinations in its tailnet policy tests. */
   readonly peerTags: readonly string[];
-  /** Tailnet addresses of the nodes, used to detect rules for a range that contains them. */
+  /** Tailnet addresses of the nodes, used to detect the operator's rules for an IP range that contains a node. */
   readonly nodeAddresses: readonly string[];
 }
 
@@ -32,7 +33,10 @@ export type MergeLocals = Readonly<Record<keyof typeof MERGE, unknown>>;
 /** Prefix of every tailnet's IPv6 range, used in place of the nodes' own IPv6 addresses. */
 const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
-/** Converts a `MergeInput` to the platform's side of the merge, in which every port counts as the platform's. */
+/**
+ * Converts a `MergeInput` to the platform's entries for the tailnet policy merge (`MergeSubject`). Every port of the
+ * platform's tags is treated as a platform port.
+ */
 export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: MergeInput): MergeSubject {
   return {
     ...policy,
@@ -49,8 +53,8 @@ export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: Merge
 }
 
 /**
- * Returns the locals `ipSets` and `wideRules`. Here `wideRules` lists the operator's rules that open any port of a
- * node, as JSON strings.
+ * Returns the Terraform locals `ipSets` and `wideRules` for a `MergeInput`. `wideRules` lists the operator's tailnet
+ * rules that open any port of a node, as JSON strings.
  */
 export function anyPortLocals({ nodeAddresses }: MergeInput): Pick<MergeLocals, "ipSets" | "wideRules"> {
   const reach: Reach = { sections: local("sections"), addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]) };

@@ -37,7 +37,10 @@ import { platformPorts, type PortRange } from "./ports";
 
 export { MERGE, type MergeInput, type MergeLocals } from "./merge-input";
 
-/** The platform's policy entries, and the data that distinguishes them from the operator's. */
+/**
+ * The platform's tailnet policy entries, and the tags and ports by which the merge distinguishes them from the
+ * operator's entries.
+ */
 export interface MergeSubject extends RenderedPolicy {
   readonly tags: readonly string[];
   readonly sharedTags: readonly string[];
@@ -47,29 +50,38 @@ export interface MergeSubject extends RenderedPolicy {
    * policy lacks it.
    */
   readonly unlistedGroups: readonly string[];
-  /** The OAuth client's tag, if any. The client must own a shared tag to apply it. */
+  /**
+   * The Tailscale OAuth client's tag, if any. To apply a tag of `tailnet.tags` to a device, the client's tag must be
+   * among that tag's owners.
+   */
   readonly clientTags: readonly string[];
   /** Tags whose devices may be exit nodes. */
   readonly exitNodes: readonly string[];
-  /** Tags that the platform does not own, but that its tests target (Consul, Vault). */
+  /**
+   * Consul's and Vault's tags. The platform does not own them, but they appear as destinations in its tailnet policy
+   * tests.
+   */
   readonly peers: readonly string[];
   readonly ports: readonly PortRange[];
   /**
-   * Source and destination of the grant from the legacy host to Postgres. Its only port is configurable, so these
-   * identify it as the platform's after a port change.
+   * Source and destination tags of the grant from the legacy host to Postgres. The grant's only port is configurable,
+   * so the merge recognizes it by these tags after the port has changed.
    */
   readonly postgresPath: readonly string[];
 }
 
-/** Returns the platform's side of the tailnet policy merge for an environment. */
+/**
+ * Returns an environment's entries for the tailnet policy merge, with the tags and ports that identify them as the
+ * platform's.
+ */
 export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
   const { consulTag, vaultTag, oauthClientTag, controlServer, userGroup } = environment.tailnet;
   const policy = tailnetPolicy(environment);
   const { legacy, db } = tailnetTags(environment);
   return {
     ...renderedPolicy(policy),
-    // Tailscale tests a tag even if no device has it. headscale tests the tagged devices, and there are none before the
-    // first deploy.
+    // Omit the policy tests on headscale, which runs them against tagged devices, and no device is tagged before the
+    // first deploy. Tailscale can test a tag that no device has.
     ...(controlServer ? { tests: [] } : {}),
     tags: policy.ownedTags,
     sharedTags: policy.sharedTags,
@@ -83,7 +95,7 @@ export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
   };
 }
 
-/** Sections that are merged entry by entry. */
+/** Sections of the tailnet policy that are merged entry by entry. */
 const MERGED_SECTIONS = `["tagowners", "groups", "grants", "tests"]`;
 
 /**
@@ -136,7 +148,10 @@ const IS_OUR_TEST = bind(
   )`,
 );
 
-/** HCL for the platform's tests, except those whose source is an empty group, which has no member to test. */
+/**
+ * HCL for the platform's tailnet policy tests, except those whose source is an empty group, which has no member to
+ * test.
+ */
 const OUR_TESTS = `[for test in ${ours("tests")} : test
   if !contains(${ours("unlistedGroups")}, test.src) || try(length(${local("sections")}.groups[test.src]), 0) > 0]`;
 
@@ -188,8 +203,8 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
 }
 
 /**
- * Returns the merge's locals for a caller that has a policy but no environment. Every port of its tags counts as the
- * platform's.
+ * Returns the Terraform locals of the tailnet policy merge, for a caller that has policy entries but no `Environment`.
+ * Every port of the caller's tags is treated as a platform port.
  */
 export function mergeLocals(input: MergeInput): MergeLocals {
   return { ...policyLocals(subjectOf(input), input), ...anyPortLocals(input) } as MergeLocals;

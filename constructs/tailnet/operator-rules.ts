@@ -65,8 +65,8 @@ const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), tar
   || anytrue([for address in node.addresses : ${holds("target.host", "address", local("ipSets"), reach)}])`;
 
 /**
- * HCL condition: all sources of `rule` are allowed on `port`. An empty group must be allowed by name, because it may
- * gain members or be synced from an identity provider.
+ * HCL condition: the platform allows every source of the operator's `rule` to reach `port`. An empty group passes only
+ * if the platform allows that group by name, because it may gain members or be synced from an identity provider.
  */
 const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allowed, source)
   || ${bind("names", expandSelector("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
@@ -124,8 +124,8 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
   });
   return {
     nodes,
-    // The tags that the platform names are not expanded to devices: Tailscale tests them directly, whichever devices
-    // have them.
+    // Expand only the operator's other tags to device addresses. Tailscale's policy tests already check the tags that
+    // the platform uses, whichever devices have them.
     carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${tagsOf("device")}])) :
       tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
         if contains(${tagsOf("device")}, tag)]
@@ -160,6 +160,10 @@ function replacementRules(environment: TailnetEnvironment): string[] {
   ];
 }
 
+/**
+ * Returns the Terraform preconditions that the live tailnet policy must meet before the platform's entries are merged
+ * in.
+ */
 export function policyPreconditions(environment: TailnetEnvironment): { condition: string; errorMessage: string }[] {
   return [
     {

@@ -12,8 +12,8 @@ export interface Party {
    */
   readonly known: readonly string[];
   /**
-   * Whether the device keeps an identity that the environment does not describe, so that the operator's own rules also
-   * apply to it.
+   * Whether the device also has a user or tags that the environment does not list, so that the operator's own tailnet
+   * rules apply to it too.
    */
   readonly keepsIdentity?: boolean;
 }

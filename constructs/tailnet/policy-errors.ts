@@ -1,6 +1,6 @@
 /**
- * Validates the platform's tailnet policy before it is deployed. Tailscale evaluates tests per tag. This module also
- * evaluates them per device, because a source that reaches one of a device's tags reaches the device.
+ * Validates the platform's tailnet policy before it is deployed. Tailscale evaluates policy tests per tag. This module
+ * also evaluates them per device, because access to any one of a device's tags is access to the device.
  */
 import { admits, CONNECTION, hostOf, mayReach, namesOfDevices, portOf, TARGET } from "./may-reach";
 import { needsMarker, type AccessGrant, type AccessTest, type TailnetPolicy } from "./policy";

@@ -61,11 +61,14 @@ export interface TailnetTags {
    * identity, which must not happen as a side effect on the machine that trades.
    */
   readonly legacy: string;
-  /** A tag that no device has. Tests use it as their source to check that unrelated devices can reach nothing. */
+  /**
+   * A tag that no device has. Tailnet policy tests use it as their source, to check that unrelated devices can reach
+   * nothing.
+   */
   readonly stranger: string;
 }
 
-/** The platform's part of the policy file, and the data that distinguishes it from the operator's part. */
+/** The platform's part of the tailnet policy file, and the tags that distinguish it from the operator's part. */
 export interface TailnetPolicy {
   readonly tagOwners: Readonly<Record<string, readonly string[]>>;
   /**
@@ -77,8 +80,8 @@ export interface TailnetPolicy {
   /** Tags whose devices are approved automatically when they advertise themselves as exit nodes. */
   readonly exitNodes: readonly string[];
   /**
-   * All tags of this environment, whether used or not. Ownership follows this exact list, because another environment's
-   * prefix may start with this one's.
+   * All tags of this environment, whether used or not. The merge identifies the environment's policy entries by this
+   * exact list, because another environment's tag prefix may start with this one's.
    */
   readonly ownedTags: readonly string[];
   /**
@@ -154,7 +157,10 @@ export function tailnetPolicy(environment: TailnetEnvironment): TailnetPolicy {
   };
 }
 
-/** Port of the marker target in deny tests. None of the platform's grants uses it. */
+/**
+ * Placeholder port for the marker tag (`TailnetPolicy.marker`) when it is added to a deny test's targets. None of the
+ * platform's grants uses this port.
+ */
 const MARKER_PORT = 9;
 
 /**
@@ -186,9 +192,9 @@ export function needsMarker({ sharedTags }: Pick<TailnetPolicy, "sharedTags">, n
 }
 
 /**
- * Removes the deny targets of a user's or group's test that depend on who owns a device. A machine that is granted
- * access by address may be that user's device, such as the operator's laptop as the legacy host. The denial would then
- * make Tailscale reject the entire policy, so it is checked only at synth.
+ * Removes from a user's or group's policy test each deny target that a grant opens to some source address. The machine
+ * at that address may belong to the tested user, such as the operator's laptop as the legacy host. The test would then
+ * fail, and Tailscale would reject the entire policy, so these targets are checked only at synth.
  */
 function dropOwnerDependentDenials(policy: TailnetPolicy, test: AccessTest): AccessTest[] {
   if (test.src.startsWith("tag:") || isAddress(test.src) || !test.deny) return [test];

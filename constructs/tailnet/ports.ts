@@ -76,7 +76,8 @@ export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPol
     const opened = policy.grants
       .filter(({ dst }) => dst.some((it) => it === node.address || node.tags.includes(it)))
       .flatMap(({ src, ip }) => ip.flatMap(portRanges).map((range) => ({ ...range, allowed: src.flatMap(namesOf) })));
-    // A Consul client agent also listens on the HTTP port, but only for the tasks on its own node.
+    // Also guard Consul's HTTP port, and allow no sources: a Consul client agent serves it only to the tasks on its own
+    // node.
     const agent = { proto: "tcp", low: CLUSTER_PORTS.consulHttp, high: CLUSTER_PORTS.consulHttp, allowed: [] };
     return { ...node, ports: splitIntoDisjointRanges([...opened, agent]) };
   });

@@ -37,8 +37,8 @@ export function nodesOfSets(reach: Reach): string {
     for address in ${reach.addresses} : address
     if !try(reverse([for member in members : startswith(member, "remove ") if ${holds(target, "address", sets, reach)}])[0], true)
   ]}`;
-  // If the result still changes at the last level, the sets are nested deeper, and every set is assumed to contain all
-  // nodes.
+  // If the result still changes at MAX_IP_SET_DEPTH, the IP sets are nested too deeply to resolve, so assume that every
+  // set contains all nodes.
   const settled = `{for name, held in sets${MAX_IP_SET_DEPTH} : name => [
     for address in ${reach.addresses} : address if contains(held, address) || jsonencode(sets${MAX_IP_SET_DEPTH}) != jsonencode(sets${MAX_IP_SET_DEPTH - 1})
   ]}`;

@@ -1,6 +1,7 @@
 /** The device tags and OAuth scopes that a deploy requires. */
 import { appNodeTags, legacyIsTagged, tailnetTags, witnessTags, type TailnetEnvironment } from "./policy";
 
+/** The tailnet tags that one device must have, and who applies them. */
 export interface DeviceTagging {
   readonly name: string;
   readonly address: string;

@@ -29,6 +29,7 @@ function nodesInUse(environment: TailnetEnvironment): string[] {
   return inUse ? nodeAddresses(environment) : [];
 }
 
+/** Returns the policy selectors of the Nomad servers: their tag, and the addresses of nodes that are already in use. */
 export function nomadServers(environment: TailnetEnvironment): string[] {
   return [tailnetTags(environment).server, ...nodesInUse(environment)];
 }
@@ -38,6 +39,10 @@ export function adoptedClients({ nomad }: TailnetEnvironment): string[] {
   return unique(nomad.adopt?.clients ?? []);
 }
 
+/**
+ * Returns the policy selectors of the Nomad clients: their tags, and the addresses of an adopted cluster's other
+ * clients.
+ */
 export function nomadClients(environment: TailnetEnvironment): string[] {
   const { app, client } = tailnetTags(environment);
   return unique([app, client, ...adoptedClients(environment)]);
@@ -53,6 +58,10 @@ export function consulServersOnNodes(environment: TailnetEnvironment): string[] 
   return environment.consul.servers.filter((address) => nodeAddresses(environment).includes(address));
 }
 
+/**
+ * Returns the policy selectors of the Consul servers: their tag and the addresses of those on the nodes, or all their
+ * addresses if they have no tag.
+ */
 export function consulServers(environment: TailnetEnvironment): string[] {
   const { consul, tailnet } = environment;
   return tailnet.consulTag ? [tailnet.consulTag, ...consulServersOnNodes(environment)] : unique(consul.servers);

@@ -5,7 +5,10 @@
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { loadShellScript } from "../../shell-script";
 
-/** Ends the /etc/hosts line that the Nomad unit adds when only some Consul servers run on the nodes. */
+/**
+ * Comment that marks the /etc/hosts entry for Nomad's JWKS host name. Nomad's systemd unit adds that entry when only
+ * some Consul servers run on the nodes.
+ */
 export const HOSTS_MARK = "# gvfx-jwks";
 
 /**
@@ -16,8 +19,8 @@ export const HOSTS_MARK = "# gvfx-jwks";
 export const KILL_AGENT = loadShellScript("constructs/cluster/adopt/kill-agent.sh");
 
 /**
- * Body of the script that restores a node's former Nomad agent. The shell function `keep` writes its variables before
- * it. Every step is idempotent.
+ * Body of the script that restores a node's former Nomad agent. The shell function `keep` prepends the script's
+ * variables. Every step is idempotent.
  */
 export const ROLLBACK = loadShellScript("constructs/cluster/adopt/rollback.sh", {
   KILL_AGENT,

@@ -50,7 +50,9 @@ export const RESETS: readonly Reset[] = [
   { match: /^telemetry\.prefix_filter=/, value: "[]", reason: METRIC_NAMES_REASON },
 ];
 
-/** Placeholder that replaces a secret value in the output of the adoption survey. */
+/**
+ * Placeholder that replaces a secret value when the shell function `survey` lists an existing Nomad agent's settings.
+ */
 export const HIDDEN = "(hidden)";
 
 /** Lowest accepted `node_max_allocs`: enough for all services on one node, plus their replacements during a rollout. */

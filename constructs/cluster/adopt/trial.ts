@@ -3,8 +3,8 @@ import { loadShellScript } from "../../shell-script";
 import { formatRewrites, type Rewrite } from "./config-reader";
 
 /**
- * Settings that are disabled for the trial agent. A second client would manage the node's containers and cgroups; the
- * other settings write logs or send metrics outside the trial.
+ * Settings that are disabled for the temporary Nomad agent that tests the merged configuration. A second Nomad client
+ * would manage the node's containers and cgroups; the other settings would write logs or send metrics outside the test.
  */
 const ISOLATION: readonly Rewrite[] = [
   { match: /^(client\.enabled|enable_syslog)=/, value: "false" },

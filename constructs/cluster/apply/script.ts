@@ -25,8 +25,8 @@ import { QUORUM } from "./quorum";
 export { quoted };
 
 /**
- * Rollout phase that the apply script runs: prepare an adoption, start a stopped server, or take a turn in the rolling
- * restart.
+ * Rollout phase that the apply script runs: prepare an adoption, start a stopped server, or update one node in the
+ * rolling restart.
  */
 export type ApplyMode = "prepare" | "start" | "turn";
 
@@ -65,7 +65,7 @@ export interface ApplyTimings {
    */
   readonly switchWait?: Duration;
   /**
-   * How long the other servers have to stop their former agents.
+   * How long the other servers have to stop their former Nomad agents during an adoption.
    * @default 15 s: a former leader marks a client down after 20 s without a heartbeat
    */
   readonly switchGrace?: Duration;
