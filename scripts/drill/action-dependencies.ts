@@ -13,8 +13,8 @@ export interface OperatorActionDependencies {
   readonly dataDir: string;
   readonly wait: (time: Duration) => Promise<void>;
   /**
-   * Returns the leased worker's wall clock minus its monotonic clock in milliseconds, from its newest tick; undefined
-   * while no worker ticks.
+   * Returns the leased worker's wall clock minus its monotonic clock in milliseconds, from its newest heartbeat tick;
+   * undefined while no worker is running.
    */
   readonly wallClockOffset: () => number | undefined;
 }

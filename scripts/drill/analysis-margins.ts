@@ -21,14 +21,17 @@ import {
 export type MarginId = BoundId | "dead-after" | "take-over" | "detection" | "detection-leader";
 
 export interface TimingMargin {
-  /** The longest of the samples. */
+  /** The longest measured time, in milliseconds. */
   readonly measuredMs: number;
   /** The limit that `measuredMs` must not exceed, in milliseconds. */
   readonly of: number;
   readonly samples: number;
 }
 
-/** Returns the margins for which the report has samples, by id. */
+/**
+ * Returns each measured worst-case time with its limit, by margin id. Margins without a sample in the report are
+ * omitted.
+ */
 export function computeMargins(report: DrillReport): Partial<Record<MarginId, TimingMargin>> {
   const runs = report.runs.filter(({ error }) => error === null);
   const value = (name: string): number => parseDurationMs(report.settings.values[name]);
@@ -43,8 +46,8 @@ export function computeMargins(report: DrillReport): Partial<Record<MarginId, Ti
       return [id, Math.min(...found.map(({ ofMs }) => ofMs)), found.map(({ measuredMs }) => measuredMs)];
     }),
     ["dead-after", value("lease.deadAfter"), runs.flatMap(measureShutdownTimes)],
-    // A standby tries to acquire the lease once per `renewEvery`. An attempt just before the lock-delay ends fails, and
-    // costs another interval.
+    // A standby worker tries to acquire the lease once per `renewEvery`. An attempt just before Consul's lock-delay
+    // ends fails, which delays the takeover by another interval.
     [
       "take-over",
       expiryMs + value("lease.lockDelay") + 2 * value("lease.renewEvery"),
@@ -79,20 +82,20 @@ function parseDurationMs(text: string | undefined): number {
 const NO_RENEWAL_PATTERN = /^no renewal for (\d+) ms/;
 
 /**
- * A lease is released as soon as its worker is known to be dead. A later "releasing" phase belongs to a standby's
- * failed attempt.
+ * Maximum time between a worker's death and the release of its lease, which follows immediately. A later "releasing"
+ * phase comes from a standby's failed attempt to acquire the lease.
  */
 const LEASE_RELEASE_WINDOW_MS = 2_000;
 
-/** Returns when the last successful renewal was sent, derived from the phase's logged reason. */
+/** Returns when the last successful lease renewal was sent, derived from the reason that the lease wrapper logged. */
 function lastRenewalTime({ at, reason }: LeasePhase): number | undefined {
   const silent = NO_RENEWAL_PATTERN.exec(reason ?? "")?.[1];
   return silent === undefined ? undefined : at - Number(silent);
 }
 
 /**
- * Returns, for each time a wrapper gave up its lease, the milliseconds from the last renewal until all its processes
- * were dead. Frozen wrappers are excluded, because their workers were not running either.
+ * Returns, for each time a lease wrapper gave up its lease, the milliseconds from the last renewal until all its
+ * processes were dead. Frozen wrappers are excluded, because their workers were not running either.
  */
 export function measureShutdownTimes({ phases, stretches }: CaseRun): number[] {
   return groupPhasesByAllocation(phases).flatMap((own) =>
@@ -108,15 +111,16 @@ export function measureShutdownTimes({ phases, stretches }: CaseRun): number[] {
 }
 
 /**
- * Returns, for each lease that was not released, the milliseconds from its last renewal until the next holder acquired
- * it, provided that holder was in standby in time. If the old wrapper logged no renewal, its worker's last tick is used
- * instead, which is up to a second later.
- * @param expiryMs time after which Consul expires a session; a holder that entered standby later is not sampled
+ * Returns, for each lease that expired instead of being released, the milliseconds from its last renewal until the next
+ * worker acquired it. If the old lease wrapper logged no renewal, its worker's last heartbeat tick is used instead,
+ * which is up to a second later.
+ * @param expiryMs time after which Consul expires a session; a successor that entered standby later than that is not
+ * sampled
  */
 export function measureTakeoverTimes({ phases, stretches }: CaseRun, expiryMs: number): number[] {
   const inOrder = phases.toSorted((a, b) => a.at - b.at);
   return inOrder.flatMap((taken) => {
-    // The previous holder is identified by its ticks, because a killed node's log is lost.
+    // Identify the previous lease holder by its heartbeat ticks, because a killed node's log is lost.
     const earlier = stretches
       .filter(({ policy, from, to }) => policy === "lease" && from < taken.at && to <= taken.at)
       .sort((a, b) => b.to - a.to)[0];

@@ -21,7 +21,10 @@ export interface PolicySummary {
   readonly overlapAtMostMs: WorstAndMedian;
   readonly connectionOverlapMs: WorstAndMedian;
   readonly longestGapMs: WorstAndMedian;
-  /** Null when a worker was down at the end of one repetition or more. */
+  /**
+   * Time from the first fault or action until the worker ran again; null if any repetition ended with no worker
+   * running.
+   */
   readonly downForMs: WorstAndMedian | null;
   readonly starts: WorstAndMedian;
   /** Number of repetitions in which the worker ran without interruption. */
@@ -39,9 +42,9 @@ export interface CaseSummary {
   /** Number of repetitions that met every expectation. */
   readonly passed: number;
   readonly expectations: { readonly held: number; readonly of: number };
-  /** Null when no repetition measured anything. */
+  /** Summary of each worker policy (leased and plain); null if no repetition produced measurements. */
   readonly policies: Readonly<Record<Policy, PolicySummary>> | null;
-  /** Duplicate counts, summed over the repetitions. */
+  /** Numbers of duplicate orders, ingestion runs and rows, summed over the repetitions. */
   readonly duplicates: DuplicateCounts;
   /** Recovery time; null if any repetition did not recover in time. */
   readonly recoveredMs: WorstAndMedian | null;

@@ -1,6 +1,6 @@
 /**
- * Derives when each worker ran from its ticks, the lines that it writes while running: `<seq> <monotonic ms> <wall ms>
- * <instance>`.
+ * Derives when each worker ran from its heartbeat ticks, the lines that it writes while running: `<seq> <monotonic ms>
+ * <wall ms> <instance>`.
  */
 import { groupBy } from "../command/collections";
 import { FROZEN_AFTER_MS, type Policy, type RunningInterval } from "./result";
@@ -9,7 +9,7 @@ export interface Tick {
   readonly seq: number;
   /** Milliseconds of CLOCK_MONOTONIC. */
   readonly at: number;
-  /** Milliseconds since 1970 by the worker's wall clock, which a case may move. */
+  /** Epoch milliseconds on the worker's wall clock, which a drill case may shift. */
   readonly wall: number;
   readonly instance: string;
 }
@@ -38,8 +38,8 @@ export function parseTicks(text: string): ParsedTicks {
 }
 
 /**
- * Groups the ticks of one policy on one node into intervals of continuous running, ordered by start. A single tick
- * counts as one millisecond, so that it still shows as an overlap if another worker was running.
+ * Groups the heartbeat ticks of one worker job on one node into intervals of continuous running, ordered by start. A
+ * single tick counts as one millisecond, so that it still shows as an overlap if another worker was running.
  * @param frozenAfterMs a longer pause between two ticks ends an interval
  */
 export function groupTicksIntoIntervals(

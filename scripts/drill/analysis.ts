@@ -1,4 +1,7 @@
-/** Computes one policy's measurements for one run of a case, from the ticks and the exchange's record. */
+/**
+ * Measures the overlaps and downtime of the leased or the plain worker in one run of a drill case, from the workers'
+ * heartbeat ticks and exchange connections.
+ */
 import {
   longestInterval,
   findGaps,
@@ -23,12 +26,12 @@ import {
 } from "./result";
 
 /**
- * Shortest pause in ticks that counts as a freeze. In a shorter one, the worker may only have been starved of CPU. The
- * shortest freeze that a case injects is 40 s.
+ * Shortest pause in heartbeat ticks that counts as a frozen worker. During a shorter pause, the worker may only have
+ * been starved of CPU. The shortest freeze that a drill case injects is 40 s.
  */
 const MIN_FREEZE_MS = 5_000;
 
-/** The recorded data from which a run's measurements are computed. */
+/** The recorded data from which the measurements of one drill case run are computed. */
 export type RunObservations = Pick<CaseRun, "from" | "to" | "events" | "stretches" | "connections">;
 
 export function measurePolicy(policy: Policy, run: RunObservations): PolicyMeasures {
@@ -36,7 +39,7 @@ export function measurePolicy(policy: Policy, run: RunObservations): PolicyMeasu
   const gaps = findWorkerGaps(policy, run);
   const last = gaps.at(-1);
   const began = firstDisruptionTime(run);
-  // A run may end while a busy machine stalls the worker.
+  // A short gap at the end of the run is not an outage: a busy machine may just have stalled the worker.
   const endsDown = last && last.to >= run.to && intervalLength(last) > MAX_STALL_MS;
   return {
     overlapMs: roundToTenth(totalLength(findOverlaps(own))),
@@ -55,8 +58,8 @@ export function findWorkerOverlaps(policy: Policy, run: RunObservations): Overla
 }
 
 /**
- * Returns the intervals of a run in which no worker ran. A run begins and ends between ticks, so a gap at either end
- * counts only if it is longer than `FROZEN_AFTER_MS`.
+ * Returns the intervals of a drill run in which no worker ran. The run begins and ends between two heartbeat ticks, so
+ * a gap at either end counts only if it is longer than `WORKER_FROZEN_AFTER_MS`.
  */
 export function findWorkerGaps(policy: Policy, run: RunObservations): Interval[] {
   return findGaps(runningIntervals(policy, run), run).filter(
@@ -71,8 +74,8 @@ export function firstDisruptionTime({ events, from }: Pick<CaseRun, "events" | "
 }
 
 /**
- * Returns the longest time between two consecutive arrivals while a fault was active, in milliseconds. Time before the
- * first arrival and after the last does not count.
+ * Returns the longest time between two consecutive `arrivals` while a fault was active, in milliseconds. Time before
+ * the first timestamp and after the last does not count.
  * @param arrivals timestamps of events that should occur continuously, such as orders
  */
 export function longestSilenceDuringFault(arrivals: readonly number[], events: readonly DrillEvent[]): number {
@@ -100,8 +103,8 @@ function runningIntervals(policy: Policy, { stretches, ...window }: RunObservati
 }
 
 /**
- * Returns an upper bound on the intervals in which workers ran: a worker may have run for one tick after its last, and
- * through any pause too short to be an injected freeze.
+ * Returns the longest intervals in which workers may have run. A worker is assumed to have run for one tick interval
+ * after its last heartbeat tick, and through any pause too short to be an injected freeze.
  */
 function upperBoundIntervals(policy: Policy, { stretches, ...window }: RunObservations): InstanceInterval[] {
   const own = stretches.filter((stretch) => stretch.policy === policy).sort((a, b) => a.from - b.from);
@@ -124,13 +127,14 @@ function activeConnectionIntervals(policy: Policy, { connections, ...window }: R
   );
 }
 
-/** Returns the worker instances whose first tick falls within the run. */
+/** Returns the worker instances that started during the drill run, judged by their first heartbeat tick. */
 function instancesStartedInRun(policy: Policy, { stretches, from, to }: RunObservations): string[] {
   const first = new Map<string, number>();
   for (const stretch of stretches)
     if (stretch.policy === policy)
       first.set(stretch.instance, Math.min(stretch.from, first.get(stretch.instance) ?? Infinity));
-  // A worker that was already running ticks again within FROZEN_AFTER_MS, and does not count as started.
+  // A worker that was already running writes a tick within WORKER_FROZEN_AFTER_MS of the run's start, so it does not
+  // count as started.
   return [...first].filter(([, at]) => at > from + FROZEN_AFTER_MS && at < to).map(([instance]) => instance);
 }
 

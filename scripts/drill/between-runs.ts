@@ -1,6 +1,6 @@
 /**
- * Tracks the time between runs, because cleaning up one case and setting up the next can also cause two workers to
- * overlap.
+ * Tracks the time between drill runs, because cleaning up one case and setting up the next can also cause two workers
+ * to overlap.
  */
 import { measurePolicy } from "./analysis";
 import type { Interval } from "./analysis-intervals";
@@ -8,7 +8,8 @@ import type { TickRecord } from "./tick-record";
 
 export class InterRunOverlapTracker {
   /**
-   * Intervals between runs that are not evaluated yet. The one before an aborted run is evaluated with the next run.
+   * Intervals between drill runs that have not been checked for worker overlap yet. The interval before an aborted run
+   * is checked with the next run.
    */
   private windows: Interval[] = [];
   private since: number | undefined;
@@ -24,13 +25,13 @@ export class InterRunOverlapTracker {
     this.since = at;
   }
 
-  /** Returns the earliest time whose ticks are still needed for evaluation. */
+  /** Returns the earliest time from which the workers' heartbeat ticks are still needed to check for overlap. */
   earliestPendingTime(): number {
     return Math.min(...this.windows.map(({ from }) => from));
   }
 
   /**
-   * Evaluates and clears the pending intervals.
+   * Checks the pending intervals between runs for worker overlap, and clears them.
    * @returns an upper bound on the milliseconds in which two leased workers ran
    */
   measureOverlap(record: Pick<TickRecord, "stretches">): number {

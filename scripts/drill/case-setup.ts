@@ -1,4 +1,4 @@
-/** Establishes a case's preconditions before anything is measured. */
+/** Establishes a drill case's preconditions before anything is measured. */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { CasePreconditions } from "./case";
@@ -23,7 +23,7 @@ export interface CaseSetupContext {
   readonly nodes: readonly string[];
   readonly dataNode: string;
   readonly witness: string;
-  /** Longest time between two heartbeats of a node. */
+  /** Longest time between two Nomad heartbeats of a node. */
   readonly heartbeat: Duration;
 }
 
@@ -92,7 +92,7 @@ async function deployMovableClock(stage: CaseSetupContext): Promise<void> {
   await waitUntilHealthy(stage);
 }
 
-/** Ensures that exactly one plain worker, with no restarts, runs on the leased worker's node. */
+/** Ensures that exactly one plain (lease-less) worker, with no restarts, runs on the leased worker's node. */
 async function colocatePlainWorker(given: CasePreconditions, stage: CaseSetupContext): Promise<void> {
   const movableClock = given.movableClock === true;
   const node = stage.running("lease")[0]?.node;
@@ -146,8 +146,8 @@ async function ensureNomadLeader(
     async () => (await stage.operator.servers()).find((server) => server.leader)?.name === target.name,
     () => `${target.name} did not become Nomad's leader`,
   );
-  // A new leader grants each node failover_heartbeat_ttl until its first heartbeat. A node lost before then would be
-  // detected half a minute late, which a separate case covers.
+  // Wait until every node has sent a heartbeat. Until then, a new Nomad leader allows a node failover_heartbeat_ttl,
+  // and would detect its loss half a minute late. A separate drill case covers that.
   await stage.wait(stage.heartbeat.plus(Duration.seconds(1)));
 }
 

@@ -2,7 +2,7 @@
 import type { Duration } from "../../contracts/units";
 import type { BoundId } from "./result";
 
-/** Faults that last until they are healed. */
+/** Faults that stay in effect until the drill reverts them. */
 export const LASTING_FAULTS = [
   "kill",
   "pause",
@@ -49,13 +49,19 @@ export type CaseStep =
       readonly fault: LastingFault;
       readonly at: FaultTarget;
       readonly for: FaultDuration;
-      /** Waits for a new worker process to start, even if that is after the heal. */ readonly replaces?: true;
+      /** Makes the step wait for a replacement worker, even if that starts only after the fault is reverted. */
+      readonly replaces?: true;
     }
   | { readonly fault: MomentaryFault; readonly replaces?: true }
   | {
       readonly act: OperatorAction;
       readonly replaces?: true;
-      /** How long the change stays. @default until another worker runs with `replaces`, otherwise 0 */ readonly for?: Duration;
+      /**
+       * Time until the operator action is reverted.
+       *
+       * @default until a replacement worker runs if `replaces` is set, otherwise 0
+       */
+      readonly for?: Duration;
     }
   | { readonly wait: Duration };
 
@@ -78,7 +84,10 @@ export interface CaseExpectations {
   readonly bound?: BoundId;
   /** The original worker process must keep running. */
   readonly undisturbed?: true;
-  /** The worker may either keep running or be replaced within `gap`. The drill confirms the fault itself instead. */
+  /**
+   * Allows the worker either to keep running or to be replaced within `gap`. A replacement then cannot prove that the
+   * fault took effect, so the drill confirms the fault directly.
+   */
   readonly mayRunOn?: true;
   /**
    * Minimum time during the fault in which no worker order reaches the exchange. Proves that a partition took effect

@@ -1,4 +1,4 @@
-/** The table of cases for docs/reference/drill.md. */
+/** Renders the table of drill cases for docs/reference/drill.md. */
 import { groupBy } from "../command/collections";
 import type { CaseExpectations } from "./case";
 import { CASES } from "./cases";

@@ -1,10 +1,13 @@
-/** All drill cases, with the expectations for the leased worker. The plain worker is measured only for comparison. */
+/**
+ * All drill cases, with the expectations for the leased worker. The plain worker, which has no lease, is measured only
+ * for comparison.
+ */
 import { LONGEST_GAP, PROMISES } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { DrillCase, CaseExpectations } from "./case";
 import type { BoundId } from "./result";
 
-/** Returns the time limit that contracts/singleton.ts guarantees for a bound. */
+/** Returns the limit on worker downtime or overlap that contracts/singleton.ts guarantees for the given id. */
 function guaranteedLimit(id: BoundId): Duration {
   const promise = PROMISES.find((it) => it.id === id);
   if (!promise)
@@ -26,7 +29,10 @@ const EXPECT_OPTIONAL_HANDOVER: CaseExpectations = {
   bound: "hand-over",
   mayRunOn: true,
 };
-/** Expectation for an unannounced node loss: the lease must expire first, and then its lock-delay. */
+/**
+ * Expectation for an unannounced node loss: the replacement worker must wait for the lease to expire, and then for
+ * Consul's lock-delay.
+ */
 export const EXPECT_NODE_LOSS_FAILOVER: CaseExpectations = { gap: guaranteedLimit("node-lost"), bound: "node-lost" };
 /** Expectation for a worker that dies on a healthy node: its lease must expire, as after a node loss. */
 const EXPECT_RESTART_AFTER_EXPIRY: CaseExpectations = { gap: LONGEST_GAP };
@@ -35,8 +41,8 @@ const EXPECT_NO_INTERRUPTION: CaseExpectations = { undisturbed: true };
 const EXPECT_NO_OVERLAP: CaseExpectations = {};
 
 /**
- * Fault duration that makes a node lose the worker. It exceeds lease expiry (twice the TTL) plus lock-delay, 32 s, and
- * Nomad's detection of a lost node, 16 s.
+ * Fault duration long enough for the worker to move to another node. It exceeds both lease expiry (twice the TTL) plus
+ * lock-delay, 32 s, and Nomad's detection of a lost node, 16 s.
  */
 const PAST_LEASE_EXPIRY = Duration.seconds(40);
 /** Fault duration required by the paused-node and Consul-outage cases. */
@@ -46,7 +52,10 @@ const ONE_MINUTE = Duration.seconds(60);
  * stops the worker.
  */
 const BRIEF_PARTITION = Duration.seconds(4);
-/** Time without an order that proves a brief partition: its duration, minus the second that one order may take. */
+/**
+ * Minimum pause in the worker's orders that proves a brief partition took effect: the partition's duration, minus the
+ * second that one order may take.
+ */
 const BRIEF_PARTITION_MIN_SILENCE = Duration.seconds(3);
 /**
  * Wait after a brief partition. Its effects show within 6 s of its end: Nomad detects a missed heartbeat after a 6 s
@@ -61,7 +70,7 @@ const WAIT_AFTER_BRIEF_PARTITION = Duration.seconds(10);
 const WAIT_AFTER_AGENT_KILL = Duration.seconds(20);
 /** How long Consul's new leader keeps a session that is not renewed: twice its TTL. */
 const WAIT_AFTER_CONSUL_ELECTION = Duration.seconds(20);
-/** How long a count of two stays registered: enough for the second plain worker to start and run for a while. */
+/** How long the worker jobs stay scaled to two: enough for the second plain worker to start and run for a while. */
 const DOUBLE_COUNT_DURATION = Duration.seconds(15);
 
 const partitionCase = (seconds: number, leader: boolean): DrillCase => ({

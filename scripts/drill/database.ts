@@ -46,8 +46,8 @@ export interface CountWindow {
   readonly from: number;
   readonly to: number;
   /**
-   * Workers that ticked during the case. Only their runs count, because an earlier worker with a shifted clock may have
-   * left runs dated in the future.
+   * Worker instances that ran during the drill case. Only their ingestion runs count, because an earlier worker with a
+   * shifted clock may have left some dated in the future.
    */
   readonly instances: ReadonlySet<string>;
 }

@@ -3,7 +3,7 @@ import type { Duration } from "../../contracts/units";
 import type { CasePreconditions, CaseStep } from "./case";
 import type { ExchangeConnection, DuplicateCounts, EventKind, LeasePhase, Policy, RunningInterval } from "./result";
 
-/** A worker that ticked within the last half second. */
+/** A worker that wrote a heartbeat tick recently enough to count as running (`MAX_TICK_AGE_MS`). */
 export interface RunningWorker {
   readonly policy: Policy;
   readonly instance: string;
@@ -23,7 +23,10 @@ export interface Evidence {
   readonly workerOrders: readonly number[];
   /** Upper bound on the overlap of leased workers since the previous run, or since the drill began. */
   readonly overlapBeforeMs: number;
-  /** Number of ingestion runs written by the last leased worker. Another worker's stale run would block them. */
+  /**
+   * Number of ingestion runs written by the last leased worker. It writes none if a previous worker's stale ingestion
+   * run blocks it.
+   */
   readonly lastWorkerRuns: number;
 }
 
@@ -43,18 +46,24 @@ export interface Observation {
 export interface StepResult {
   /** Nomad's error message, if it rejected the request. */
   readonly refused?: string;
-  /** Verifies, just before the heal, that the fault took effect. @throws Error if it did not */
+  /**
+   * Verifies that the fault took effect, just before it is reverted.
+   * @throws Error if it did not
+   */
   readonly confirm?: () => Promise<void>;
   /** Reverts a lasting fault or change. */
   readonly heal?: () => Promise<void>;
 }
 
 export interface DrillLab {
-  /** Milliseconds on the clock of the workers' timestamps. */
+  /** Returns the current time in milliseconds, on the monotonic clock that the workers' timestamps use. */
   readonly now: () => number;
   /** Sleeps for the given time. @throws Interrupted when the drill is aborted */
   readonly wait: (time: Duration) => Promise<void>;
-  /** Returns the platform's health problems and unfinished operations. The plain job is ignored. */
+  /**
+   * Returns the platform's health problems and unfinished operations. The drill's plain (lease-less) worker job is
+   * ignored.
+   */
   readonly problems: () => Promise<readonly string[]>;
   readonly running: (policy: Policy) => readonly RunningWorker[];
   /**
@@ -62,7 +71,7 @@ export interface DrillLab {
    * @throws Error after a timeout
    */
   readonly arrange: (given: CasePreconditions) => Promise<void>;
-  /** Begins to record the order stream and the workers' ticks. */
+  /** Begins to record the stream of test orders and the workers' heartbeat ticks. */
   readonly observe: () => Promise<Observation>;
   /** Injects a fault or performs an operator action. */
   readonly perform: (step: Exclude<CaseStep, { readonly wait: Duration }>, mark: RecordEvent) => Promise<StepResult>;

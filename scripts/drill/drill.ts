@@ -25,7 +25,7 @@ export interface DrillOptions {
 }
 
 /**
- * Runs the repetitions that a report still lacks.
+ * Runs the drill case repetitions that are missing from a report.
  * @param begun the report so far. Completed runs are kept; aborted ones are repeated and recorded in `brokeOff`
  * @returns the report; after an interruption, it lists the remaining runs in `notRun`
  */

@@ -1,4 +1,4 @@
-/** Evaluates a run of a case against the expectations for the leased worker. */
+/** Checks one run of a drill case against the case's expectations for the leased worker. */
 import type { CaseExpectations } from "./case";
 import type { CaseRun, Expectation } from "./result";
 
@@ -29,11 +29,13 @@ export function evaluateExpectations(
   const { gap, bound } = expected;
   const at = (measuredMs: number, ofMs: number): Pick<Expectation, "bound"> =>
     bound ? { bound: { id: bound, measuredMs, ofMs } } : {};
-  // A paused node has two bounds: "frozen" for its overlap, and the case's own for its gap.
+  // A case that pauses a node measures two guaranteed limits: "frozen" for the worker overlap, and the case's own
+  // `bound` for the downtime.
   const frozen: Pick<Expectation, "bound"> =
     allowed > 0 ? { bound: { id: "frozen", measuredMs: lease.overlapAtMostMs, ofMs: allowed } } : {};
   return [
-    // Checks the overlap's upper bound, which is one tick longer than what was observed.
+    // Check the upper bound on the worker overlap, because a worker may run for one tick interval after its last
+    // heartbeat tick.
     {
       id: "two",
       what: allowed === 0 ? "no worker overlap" : `worker overlap below ${allowed} ms`,
@@ -94,7 +96,8 @@ export function evaluateExpectations(
           },
         ]
       : []),
-    // Without this check, a fault that had no effect would pass with the best result.
+    // Require a replacement worker as proof that the fault took effect. Otherwise an ineffective fault would pass with
+    // a perfect result.
     ...(expected.undisturbed || expected.mayRunOn
       ? []
       : [

@@ -42,7 +42,7 @@ export class JobActions {
       mark,
     );
     const end = Date.now() + REVERT_TIMEOUT.milliseconds;
-    // Nomad's auto-revert registers the version before, which does not crash.
+    // Wait for Nomad's auto-revert to register the previous job version, which does not crash.
     while (
       Date.now() < end &&
       (await jobs.leased()).TaskGroups.some(({ Tasks }) => Tasks.some(({ Env }) => Env?.LAB_FAULT !== undefined))
@@ -60,8 +60,8 @@ export class JobActions {
   }
 
   /**
-   * Has Terraform purge and re-register the worker job. Terraform does not manage the plain job, so the drill does the
-   * same to it directly.
+   * Purges and re-registers the leased worker's job through Terraform, and the plain worker's job directly, because
+   * Terraform does not manage it.
    */
   async replace(mark: RecordEvent): Promise<StepResult> {
     const { jobs, terraform } = this.at;
@@ -95,8 +95,8 @@ export class JobActions {
   }
 
   /**
-   * Requests a count of two for both jobs. Nomad accepts it for the plain job; the result reports whether it rejected
-   * it for the leased worker.
+   * Scales both worker jobs to two. Nomad accepts that for the plain job; the result reports whether Nomad rejected it
+   * for the leased worker.
    */
   private async requestCountOfTwo(
     what: string,

@@ -1,6 +1,6 @@
 /**
- * Pure functions that build the drill's job specifications: variants of the worker job, and the plain job for
- * comparison.
+ * Pure functions that build the drill's job specifications: variants of the worker job, and a plain worker job without
+ * a lease for comparison.
  */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";

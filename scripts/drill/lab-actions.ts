@@ -1,4 +1,7 @@
-/** Performs the drill's operator actions on the leased and the plain worker job at the same time. */
+/**
+ * Performs the drill's operator actions on both worker jobs at the same time: the leased one and the plain (lease-less)
+ * one.
+ */
 import { JOBS } from "../../contracts/services";
 import type { OperatorActionDependencies } from "./action-dependencies";
 import type { OperatorAction } from "./case";

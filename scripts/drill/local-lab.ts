@@ -33,7 +33,7 @@ import { PLAIN_JOB, TickRecord } from "./tick-record";
 import { TickReader } from "./tick-reader";
 import { WorkerJobs } from "./worker-jobs";
 
-/** A lab, and the function that restores it. */
+/** A lab that is prepared for a drill, and the function that restores it afterwards. */
 export interface OpenedDrillLab {
   readonly scene: DrillLab;
   /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
@@ -44,7 +44,7 @@ export interface OpenedDrillLab {
   readonly engineVersion: string;
 }
 
-/** Time allowed for a worker's first ticks to arrive. */
+/** Time allowed for a worker's first heartbeat ticks to arrive. */
 const FIRST_TICK_TIMEOUT = Duration.seconds(20);
 
 export interface OpenDrillLabOptions {
@@ -235,8 +235,8 @@ async function platformProblems(
 }
 
 /**
- * Heals faults left by an earlier drill or an operator, switches traffic (including orders) to Nomad, and starts
- * reading ticks.
+ * Reverts faults left by an earlier drill or an operator, switches traffic (including orders) to Nomad, and starts
+ * reading the workers' heartbeat ticks.
  */
 async function prepareLab(
   breaker: FaultInjector,
@@ -257,7 +257,7 @@ async function prepareLab(
 }
 
 /**
- * Waits for the leased worker's first ticks.
+ * Waits for the leased worker's first heartbeat ticks.
  * @throws Error if none arrive, for example because the worker is not this version's test double
  */
 async function seen(

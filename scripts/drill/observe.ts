@@ -1,4 +1,4 @@
-/** Records a case while it runs, and collects the evidence from all sources when it ends. */
+/** Records a drill case while it runs, and collects the evidence from all sources when it ends. */
 import { JOBS } from "../../contracts/services";
 import type { InterRunOverlapTracker } from "./between-runs";
 import type { DrillClock } from "./clock";
@@ -26,7 +26,10 @@ export interface EvidenceSources {
   readonly say: (line: string) => void;
 }
 
-/** How much tick history to keep from before a case, so that a worker that was already running shows as such. */
+/**
+ * How far before a drill case the workers' heartbeat ticks are kept, so that a running worker is not mistaken for a new
+ * one.
+ */
 const TICK_HISTORY_MS = 10_000;
 /** Bytes to read from a lease wrapper's log: several hours, including its worker's output. */
 const LOG_BYTES = 400_000;
@@ -81,7 +84,10 @@ export async function observeLab(sources: EvidenceSources): Promise<Observation>
   };
 }
 
-/** Returns the lease phases logged between two times. They only explain the result, so an unreadable log is skipped. */
+/**
+ * Returns the lease wrappers' phase changes between two times. The verdict does not depend on them, so an unreadable
+ * log is skipped.
+ */
 async function readLeasePhases({ jobs, clock, say }: EvidenceSources, from: number, to: number): Promise<LeasePhase[]> {
   const allocations = (await jobs.allocations(JOBS.worker))
     .sort((a, b) => b.createdAt - a.createdAt)

@@ -1,6 +1,6 @@
 /**
- * Sends a steady stream of orders through every node's gateway, as users do, so that finding no duplicate order is
- * meaningful.
+ * Sends a steady stream of orders through every node's gateway, as users do. Without orders, the check for duplicate
+ * orders would prove nothing.
  */
 import { startLoad } from "../lab/load/generator";
 

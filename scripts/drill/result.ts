@@ -6,23 +6,26 @@
  */
 
 /**
- * The policies that the drill compares. `lease`: the platform's worker. `plain`: the same program under a typical
- * hand-written job.
+ * The worker job policies that the drill compares. `lease`: the platform's worker, which must hold a Consul lease.
+ * `plain`: the same program under a typical hand-written job, without a lease.
  */
 export const POLICIES = ["lease", "plain"] as const;
 export type Policy = (typeof POLICIES)[number];
 
-/** Interval at which a running worker writes a tick. */
+/** Interval at which a running worker writes a heartbeat tick, a timestamped line that proves it is running. */
 export const TICK_MS = 100;
-/** A longer pause in ticks means that the worker was frozen. Five ticks is more than a busy machine delays one. */
+/**
+ * Pause in heartbeat ticks above which a worker counts as frozen. A busy machine delays a tick by less than these five
+ * tick intervals.
+ */
 export const FROZEN_AFTER_MS = 500;
 /**
- * Longest pause in ticks that is attributed to machine load instead of the fault. On two cores, starting a container or
- * an agent was seen to stall a process for 0.6 s.
+ * Longest pause in heartbeat ticks that is attributed to machine load instead of the fault. On two cores, starting a
+ * container or an agent was seen to stall a process for 0.6 s.
  */
 export const MAX_STALL_MS = 1_000;
 
-/** An interval in which one worker process ran without a pause, from its first tick to its last. */
+/** An interval in which one worker process ran without a pause, from its first heartbeat tick to its last. */
 export interface RunningInterval {
   readonly policy: Policy;
   /** Identifies the worker process by host name, PID and a random part. A restarted worker is a new instance. */
@@ -30,12 +33,12 @@ export interface RunningInterval {
   /** The machine on which the worker ran. */
   readonly node: string;
   readonly from: number;
-  /** Time of the last tick. The worker may have run for up to TICK_MS longer. */
+  /** Time of the worker's last heartbeat tick. The worker may have run for up to HEARTBEAT_TICK_MS longer. */
   readonly to: number;
   readonly ticks: number;
 }
 
-/** A WebSocket of a worker, as the exchange saw it. */
+/** A worker's WebSocket connection, as recorded by the exchange's test double. */
 export interface ExchangeConnection {
   readonly policy: Policy;
   readonly instance: string;
@@ -70,13 +73,18 @@ export interface LeasePhase {
   readonly reason: string | null;
 }
 
-/** Measurements of one policy in one run of a case, derived from the ticks. */
+/**
+ * Overlap, downtime and restarts of the leased or the plain worker in one run of a drill case, derived from the
+ * workers' heartbeat ticks.
+ */
 export interface PolicyMeasures {
-  /** Time in which two or more worker processes certainly ran, because each ticked before and after it. */
+  /**
+   * Time in which two or more worker processes certainly ran, because each wrote heartbeat ticks before and after it.
+   */
   readonly overlapMs: number;
   /**
-   * Upper bound on the overlap. It assumes that each process ran for TICK_MS after its last tick, and through every
-   * pause shorter than 5 s.
+   * Upper bound on the time in which two workers ran. It assumes that each process ran for HEARTBEAT_TICK_MS after its
+   * last heartbeat tick, and through every pause shorter than 5 s.
    */
   readonly overlapAtMostMs: number;
   /** Time in which two worker processes had active connections to the exchange. */
@@ -85,7 +93,7 @@ export interface PolicyMeasures {
   readonly longestGapMs: number;
   /** Number of worker processes that started during the case. */
   readonly starts: number;
-  /** Whether the original process was the only worker, and never paused for more than MAX_STALL_MS. */
+  /** Whether the original process was the only worker, and never paused for more than MAX_WORKER_STALL_MS. */
   readonly undisturbed: boolean;
   /**
    * Time from the first fault or action until the last gap ended; 0 if the worker never stopped, null if none ran at
@@ -111,7 +119,10 @@ export interface Expectation {
   readonly held: boolean;
   /** The actual result, for example "0 ms". */
   readonly found: string;
-  /** Set if the expectation measures a platform guarantee. Used for the table of margins. */
+  /**
+   * The measured time and its limit, if the expectation checks a platform guarantee. The report's table of timing
+   * margins lists them.
+   */
   readonly bound?: { readonly id: BoundId; readonly measuredMs: number; readonly ofMs: number };
 }
 
@@ -122,13 +133,21 @@ export interface DuplicateCounts {
    * workers'.
    */
   readonly orders: number;
-  /** Total orders that reached the exchange during the case. Zero duplicates is meaningful only if this is positive. */
+  /**
+   * Total orders that reached the exchange during the drill case. If none did, finding no duplicates proves nothing.
+   */
   readonly ordersSent: number;
   /** Orders that a leased worker sent after its successor had started. */
   readonly ordersInOverlap: number;
-  /** Orders that the plain workers sent twice. No expectation applies to them. */
+  /**
+   * Orders that the plain (lease-less) workers sent twice. They are reported for comparison, and never fail a drill
+   * case.
+   */
   readonly plainOrders: number;
-  /** Ingestion runs of one feed in the database that overlap another worker's. The plain policy's workers write none. */
+  /**
+   * Number of ingestion runs in the database that overlap another worker's run of the same feed. Plain (lease-less)
+   * workers write no ingestion runs.
+   */
   readonly runs: number;
   /**
    * Order book rows with the same pair and time that two workers wrote. Always 0 if the rows are in Postgres, whose key
@@ -137,13 +156,13 @@ export interface DuplicateCounts {
   readonly rows: number;
 }
 
-/** One repetition of one case. */
+/** The results of one repetition of a drill case. */
 export interface CaseRun {
   readonly caseId: string;
   readonly title: string;
   /** Heading under which the case is listed, for example "Nodes". */
   readonly group: string;
-  /** Counted from 1. */
+  /** Number of this repetition, counted from 1. */
   readonly repetition: number;
   /** Wall clock start time, in ISO 8601. */
   readonly startedAt: string;
@@ -157,7 +176,10 @@ export interface CaseRun {
   readonly measures: Readonly<Record<Policy, PolicyMeasures>>;
   readonly duplicates: DuplicateCounts;
   readonly expectations: readonly Expectation[];
-  /** Time from the last heal, or the end of the action, until the lab was healthy; null after a timeout. */
+  /**
+   * Time until the lab was healthy, from when the last fault was reverted or the operator action ended; null after a
+   * timeout.
+   */
   readonly recoveredMs: number | null;
   /** An error in the drill itself, which makes the run inconclusive; otherwise null. */
   readonly error: string | null;
@@ -188,7 +210,10 @@ export interface SkippedRun {
 /** A run that an error in the drill aborted, and that was later restarted. */
 export type AbortedRun = Pick<CaseRun, "caseId" | "title" | "repetition" | "startedAt"> & { readonly error: string };
 
-/** Runs carried over into a resumed drill, from another commit or from settings that do not affect their cases. */
+/**
+ * Results that a resumed drill kept although they were measured at another commit, or with different settings that do
+ * not affect their cases.
+ */
 export interface EarlierRuns {
   readonly commit: string;
   /** The settings that differed from the report's, by name. */

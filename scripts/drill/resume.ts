@@ -43,7 +43,8 @@ export function carryOverValidRuns(
   );
   const runs = report.runs.filter(({ caseId }) => !again.has(caseId));
   const differing = Object.fromEntries(changed.map((name) => [name, then[name] ?? "unset"]));
-  // Runs carried over earlier differ in these settings too, unless they recorded their own value for one.
+  // Add the changed settings to the runs kept from earlier resumes too. A value that those runs already recorded takes
+  // precedence.
   const older = (report.earlier ?? []).map((it) => ({
     ...it,
     values: Object.fromEntries(

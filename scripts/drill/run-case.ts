@@ -21,7 +21,8 @@ const MIN_HEALTHY_TIME = Duration.seconds(3);
 const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_STALL_MS));
 const POLL_INTERVAL = Duration.ms(500);
 /**
- * Time allowed for recovery, as in scripts/lab/outages: twice a template's longest retry interval, plus the follow-up.
+ * Time allowed for recovery, as in scripts/lab/outages: twice a Nomad template's longest retry interval, plus time for
+ * the recovery steps that follow.
  */
 export const RECOVERY_TIMEOUT = Duration.minutes(3);
 /** Time allowed for a replacement worker to start. After that, the fault is healed and the run is evaluated anyway. */
@@ -69,7 +70,7 @@ export async function runCase(
     } catch (error) {
       broke = error;
     } finally {
-      // Heal first, even after an error, so that nothing stays broken.
+      // Revert all faults first, even after an error, so that the lab is not left broken.
       await scene.healAll();
     }
     let recoveredMs: number | null;
@@ -121,8 +122,9 @@ export async function runCase(
 }
 
 /**
- * Performs one step of a case.
- * @returns Nomad's rejection message, if any, and the heal time if the step then waited for a replacement worker
+ * Performs one step of a drill case.
+ * @returns Nomad's rejection message, if any, and when the fault was reverted if the step then waited for a replacement
+ * worker
  */
 async function performStep(
   step: CaseStep,

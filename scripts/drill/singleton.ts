@@ -20,8 +20,8 @@ export interface SingletonOptions {
   readonly leftOut?: readonly DrillCase[];
   readonly repetitions: number;
   /**
-   * Resumes the newest drill, with `its` original cases and repetitions, or with `these` options' (which may add
-   * repetitions).
+   * Resumes the newest drill. "its" keeps that drill's original cases and repetitions; "these" uses the ones given
+   * here, which may add repetitions.
    * @default start a new drill
    */
   readonly resume?: "its" | "these";
@@ -42,7 +42,7 @@ export interface FinishedDrill {
 
 export async function runSingletonDrill(env: Environment, lab: Lab, options: SingletonOptions): Promise<FinishedDrill> {
   const { cases, repetitions, resume: goOn, again = [], progress, signal, open = openDrillLab, parent } = options;
-  // Load the earlier drill before touching the lab, so that one that cannot resume fails immediately.
+  // Load the earlier drill before changing the lab, so that the command fails immediately if that drill cannot resume.
   const earlier = goOn ? ResultFolder.newest(parent) : undefined;
   const begun =
     earlier &&

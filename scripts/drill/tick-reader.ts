@@ -1,4 +1,4 @@
-/** Streams the workers' ticks from every node, using a program that runs on the node for 30 s at a time. */
+/** Streams the workers' heartbeat ticks from every node, using a program that runs on the node for 30 s at a time. */
 import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
@@ -13,8 +13,8 @@ import { parseJson } from "../command/json";
 /** Delay before the reader is restarted on a node, for example after the node was stopped. */
 const RECONNECT_DELAY = Duration.ms(500);
 /**
- * Time allowed for reading a node's ticks. A recovered node responds immediately; after this time, its worker's
- * activity is unknown.
+ * Time allowed for reading the heartbeat ticks on a node. A recovered node responds immediately; after this time, its
+ * worker's activity counts as unknown.
  */
 const CATCH_UP_TIMEOUT = Duration.seconds(30);
 

@@ -1,4 +1,4 @@
-/** Stores the workers' ticks by file, and derives from them which workers ran when. */
+/** Stores the workers' heartbeat ticks by file, and derives from them which workers ran when. */
 import { JOBS } from "../../contracts/services";
 import { parseTicks, groupTicksIntoIntervals, type Tick } from "./analysis-ticks";
 import { FROZEN_AFTER_MS, POLICIES, type Policy, type RunningInterval } from "./result";
@@ -8,8 +8,8 @@ export const PLAIN_JOB = `${JOBS.worker}-plain`;
 const POLICY_OF_JOB: Readonly<Record<string, Policy | undefined>> = { [JOBS.worker]: "lease", [PLAIN_JOB]: "plain" };
 
 /**
- * Maximum age of a running worker's newest tick. Ticks are written every 100 ms, read every 200 ms, and piped through
- * Docker.
+ * Maximum age of a worker's newest heartbeat tick for it to count as running. Ticks are written every 100 ms, read
+ * every 200 ms, and piped through Docker.
  */
 export const MAX_TICK_AGE_MS = 1_000;
 
@@ -24,8 +24,8 @@ export function policyOfJob(job: string | undefined): Policy | undefined {
 }
 
 /**
- * Returns the policy of a tick file named `.../ticks.<job>.<instance>.log`, or undefined if the job is not one of the
- * drill's workers.
+ * Returns whether a heartbeat tick file named `.../ticks.<job>.<instance>.log` belongs to the "lease" or the "plain"
+ * worker job; undefined for any other job.
  */
 export function policyOfFile(path: string): Policy | undefined {
   return policyOfJob(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
@@ -72,7 +72,9 @@ export class TickRecord {
     }
   }
 
-  /** Returns every running interval that touches the window, unclipped. */
+  /**
+   * Returns every interval in which a worker ran that touches the given time window, without clipping it to the window.
+   */
   stretches(from: number, to: number): RunningInterval[] {
     return POLICIES.flatMap((policy) =>
       [...this.files.values()]
@@ -84,8 +86,8 @@ export class TickRecord {
   }
 
   /**
-   * Returns the wall clock minus the monotonic clock of the policy's newest tick, in milliseconds; undefined if there
-   * is no tick.
+   * Returns a worker job's wall clock minus its monotonic clock in milliseconds, from its newest heartbeat tick;
+   * undefined if there is no tick.
    */
   wallClockOffset(policy: Policy): number | undefined {
     const last = [...this.files.values()]
@@ -94,7 +96,7 @@ export class TickRecord {
     return last && last.wall - last.at;
   }
 
-  /** Returns the policy's workers that have ticked recently enough to count as running. */
+  /** Returns the leased or plain workers whose newest heartbeat tick is recent enough for them to count as running. */
   running(policy: Policy, now: number): RunningWorker[] {
     return [...this.files.values()].flatMap(({ node, policy: of, ticks }) => {
       const last = ticks.at(-1);

@@ -19,7 +19,7 @@ export interface WorkerTask {
   readonly container: string;
 }
 
-/** The platform's worker is missing, and only a deploy can register it. */
+/** Thrown when the platform's worker job is not registered in Nomad. Only a deploy can register it. */
 export class WorkerMissing extends Error {
   constructor() {
     super(`${JOBS.worker} is not registered; it is deployed by: npm run lab`);
@@ -36,7 +36,7 @@ export class WorkerJobs {
     readonly operator: NomadOperator,
   ) {}
 
-  /** Returns the leased worker's job as registered. @throws WorkerMissing */
+  /** Returns the leased worker's job as registered. @throws WorkerJobMissing */
   async leased(): Promise<RegisteredJob> {
     const job = await this.operator.job(JOBS.worker);
     if (!job) throw new WorkerMissing();
@@ -67,8 +67,8 @@ export class WorkerJobs {
 
   /**
    * Reverts the drill's changes to the leased worker's job.
-   * @param versions also revert a change of version only, which can stay between cases because every change causes a
-   * handover
+   * @param versions also revert a change that only forced a new job version. Such a change can stay between drill
+   * cases, because reverting it would cause another worker handover
    * @returns whether the job was changed
    */
   async restoreLeased({ versions }: { readonly versions: boolean }): Promise<boolean> {

@@ -20,7 +20,8 @@ export function findDeployProblems(seen: ObservedPlatform, hints: CommandHints):
   const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
     "error" in part && part.unasked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
   );
-  // Whether legacy runs its own worker says nothing about the deploy.
+  // While legacy owns the worker, skip the worker check unless two workers run: legacy's worker does not depend on this
+  // deploy.
   const isLegacys = "value" in seen.lease && seen.lease.value.owner === "legacy" && seen.lease.value.verdict !== "two";
   const lease = isLegacys ? ({ error: "legacy owns the worker", unasked: true } as const) : seen.lease;
   return [...platformProblems({ ...seen, lease }, assessJobs(seen), hints), ...unchecked];

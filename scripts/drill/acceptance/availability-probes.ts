@@ -1,4 +1,4 @@
-/** Probes targets repeatedly and records each result, to show what users would have seen during a fault. */
+/** Sends repeated requests to endpoints and records each result, to show what users would have seen during a fault. */
 import type { Measurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
 

@@ -38,8 +38,8 @@ export interface DrillCluster {
   longestIngestionGap(since: number): Promise<number>;
   readonly files: FileStore;
   readonly clock: {
-    /** Monotonic milliseconds. */ now(): number;
-    /** Epoch milliseconds. */ wall(): number;
+    /** Returns the monotonic time in milliseconds. */ now(): number;
+    /** Returns the wall clock time in epoch milliseconds. */ wall(): number;
     wait(ms: number): Promise<void>;
   };
 }

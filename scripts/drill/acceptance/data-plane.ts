@@ -33,7 +33,7 @@ export async function runDataPlaneDrill(
   const stored = new Map<string, string>();
   let number = 0;
   const model = await files.store(artefact);
-  // A response to store() is an acknowledgement: the file must remain readable from then on.
+  // Once store() returns, the write is acknowledged, and the file must remain readable from then on.
   const writer: ProbeTarget = {
     label: "writes",
     async ask() {

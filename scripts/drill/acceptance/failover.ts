@@ -11,7 +11,7 @@ import type { HealthyAllocation, DrillCluster } from "./cluster";
 
 /** Jobs that can change nodes. The data plane is pinned to its node, and system jobs run on both. */
 const MOVABLE_JOBS: readonly string[] = [JOBS.api, JOBS.frontend, JOBS.rlService, JOBS.worker];
-/** Longest ingestion gap allowed: a planned worker handover, plus the second between two rows. */
+/** Longest ingestion gap allowed: a planned worker handover, plus the normal one-second interval between rows. */
 const MAX_INGESTION_GAP_MS = 6_000;
 /**
  * Default timeout for the cluster to converge. A drain waits for requests in flight, but no training runs in this
@@ -31,7 +31,7 @@ export interface DrillOutcome {
   readonly lanes: readonly TimelineLane[];
 }
 
-/** The outcome of a drill that could not start. */
+/** Returns the failed outcome of a drill that could not start. */
 export function failPrecondition(title: string, detail: string, fix: string): DrillOutcome {
   return { checks: [{ id: "before", title, outcome: fail(detail, fix) }], figures: [], lanes: [] };
 }
@@ -89,7 +89,7 @@ export async function runFailoverDrill(
           describeMissingReplicas(before, await world.healthyAllocations()),
         ),
       });
-      // The next round stops allocations immediately, possibly the replacements that this round just started.
+      // Let the gateways discover the replacement replicas first, because the next round may stop them immediately.
       await clock.wait(GATEWAY_DISCOVERY_MS);
       const gap = await world.longestIngestionGap(since);
       gaps.push({
@@ -100,7 +100,8 @@ export async function runFailoverDrill(
       });
     }
   } finally {
-    // Also after a failure: a node left ineligible goes unnoticed until the other node is lost.
+    // Make the nodes eligible again even after a failure: an ineligible node goes unnoticed until the other node is
+    // lost.
     for (const node of appNodes) await world.open(node).catch(() => undefined);
     watch.stop();
   }

@@ -40,7 +40,9 @@ const BASELINE_MS = 3_000;
 /** Time for Nomad to detect the lost node, and then for its replica to be rescheduled or the node to return. */
 const RECOVERY_TIMEOUT_MS = 180_000;
 
-/** Runs the inference drill. It kills the app node without data, so requests use the data node's gateway. */
+/**
+ * Runs the inference drill. It kills the app node that is not the data node, so requests use the data node's gateway.
+ */
 export async function runInferenceDrill(
   world: InferenceDrillCluster,
   say: (line: string) => void,
@@ -59,7 +61,7 @@ export async function runInferenceDrill(
         : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
     );
   const inferences: ProbeTarget = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
-  // The first inference trains a model. That training must finish before the two that are measured.
+  // The first inference request trains a model. That must finish before the two measured training runs start.
   const unable = await catchMessage(world.infer(dataNode));
   if (unable !== undefined)
     return failPrecondition("the RL service infers", unable, `see why: gvfx why ${JOBS.rlService}`);

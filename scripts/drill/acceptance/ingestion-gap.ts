@@ -1,4 +1,4 @@
-/** Measures the longest time in which the worker wrote no order book. */
+/** Measures the longest time in which the worker wrote no order book row. */
 import type { MarketData } from "../../data/backfill/market-data";
 
 /** How far before `since` to search for the row that starts a gap. */

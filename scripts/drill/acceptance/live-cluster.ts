@@ -20,7 +20,7 @@ import type { FileStore } from "./cluster";
 import { requestApp } from "../../systems/app/request";
 import { callFunction } from "../../systems/convex/functions";
 
-/** A slower response counts as a failed user request. */
+/** Response timeout. A slower response counts as a failed user request. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** Steps in the drill's long training run. The test double trains 1,000 steps in 200 ms; the real app is slower. */
 const TRAINING_STEPS = 50_000;

@@ -10,7 +10,7 @@ export interface ConnectionAttempt {
   readonly granted: boolean;
 }
 
-/** A port that no grant names. It represents all such ports. */
+/** A port that no grant of the tailnet policy names. It is tested on behalf of all such ports. */
 const UNLISTED_PORT = 9;
 
 /** Returns the TCP ports to test: each one that a grant names (both ends of a range), SSH, and one unlisted port. */
@@ -22,9 +22,10 @@ export function portsToTest({ grants }: Pick<TailnetPolicy, "grants">): number[]
 }
 
 /**
- * Lists the connections to attempt from one machine, limited to those that the platform's policy decides. A machine
- * that keeps its user identity is also subject to the operator's rules, so no port on it counts as denied.
- * @param machines the environment's machines; traffic between two that the platform does not tag is not tested
+ * Lists the connections to attempt from one machine, limited to those that the platform's tailnet policy decides. The
+ * operator's own rules also apply to a machine that keeps its user identity, so none of its ports is expected to be
+ * blocked.
+ * @param machines the environment's machines; traffic between two machines without a platform tag is not tested
  * @param people groups whose access a machine with a user identity may also have
  */
 export function planAttempts(
@@ -59,6 +60,6 @@ export function identifyLocalHost<T extends Party>(
 ): T {
   const same = host.address === "" ? machines.find(({ address }) => ownAddresses.includes(address)) : undefined;
   if (!same) return host;
-  // A tagged machine has lost its user's groups.
+  // Tailscale removes a machine's user identity when it is tagged, so the user's groups no longer apply to it.
   return { ...host, address: same.address, known: same.keepsIdentity ? [...host.known, ...same.known] : same.known };
 }

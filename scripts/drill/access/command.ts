@@ -51,8 +51,8 @@ Exit status: 0 access matches the policy, 1 it does not.`,
         const plans = probeHosts.map((from) => ({ from, attempts: planAttempts(policy, from, machines, people) }));
         const first = await attemptConnections(plans, signal);
         for (const { from, attempts } of plans) say(`${from.name}: ${attempts.length} connections tried`);
-        // Hundreds of parallel connections can time out on a small machine, so granted ones that failed are retried
-        // separately.
+        // Hundreds of parallel connections can time out on a small machine, so retry those that failed although the
+        // tailnet policy allows them.
         const late = plans.map(({ from, attempts }) => ({
           from,
           attempts: attempts.filter((it) => it.granted && !first.has(formatConnection(from, it))),

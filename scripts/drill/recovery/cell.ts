@@ -1,6 +1,6 @@
 /**
- * Runs one cell of the recovery drill's matrix: a component fails and returns, and the platform must recover without an
- * operator.
+ * Runs one cell (one fault during one operation) of the recovery drill's matrix: a component fails and returns, and the
+ * platform must recover without an operator.
  */
 import { Duration } from "../../../contracts/units";
 import type { LoadResult } from "../../lab/load/tally";
@@ -58,7 +58,7 @@ export const RECOVERY_TIME_LIMIT = Duration.minutes(2);
 /** An outage of trading or serving that lasts this long must have triggered a page. */
 export const PAGE_TIME_LIMIT = Duration.seconds(60);
 /**
- * Time to wait for an alert to resolve. The guardian resolves it after a few healthy rounds, but may never do so if it
+ * Time to wait for an alert to resolve. The guardian resolves it after a few healthy checks, but may never do so if it
  * restarted after paging.
  */
 const ALERT_RESOLVE_TIMEOUT = Duration.seconds(40);
@@ -79,7 +79,7 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryLab): Promise<R
     throw new Error(
       `the lab is unhealthy, so a fault would show nothing: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
-  // Wait for a baseline heartbeat, without which a withheld one cannot be detected.
+  // Wait for one guardian heartbeat before the fault. Without it, a later gap in the heartbeats cannot be detected.
   await waitUntil(
     scene,
     scene.deadManInterval.milliseconds,
@@ -94,7 +94,8 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryLab): Promise<R
   let backAt: number;
   let faultAt: number;
   let extendedMs: number;
-  // The operation needs Nomad's API or the container engine on an app node, and these faults may take those down.
+  // Start the operation before the fault if the fault may take down what the operation needs: Nomad's API, or the
+  // container engine on an app node.
   const momentFirst = fault.stopsNomad || fault.at.some((target) => typeof target !== "string");
   try {
     try {
@@ -117,7 +118,7 @@ export async function runCell(cell: RecoveryCell, scene: RecoveryLab): Promise<R
   } finally {
     stop.abort();
   }
-  // An unresolved outage would suppress the next cell's page.
+  // Wait for the outage alert to resolve. An open alert would suppress the page for the next fault.
   await waitUntil(
     scene,
     ALERT_RESOLVE_TIMEOUT.milliseconds,
@@ -177,7 +178,10 @@ async function waitUntilHealthy(
   return { wellAt: undefined, away, problems };
 }
 
-/** Returns whether trading or serving stopped for a minute with neither a timely page nor a withheld heartbeat. */
+/**
+ * Returns whether trading or serving stopped for a minute without alerting anyone: no page arrived in time, and the
+ * guardian's heartbeat to the dead man's switch did not stop.
+ */
 export function isSilentOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
   const paged = page !== null && page.afterSeconds <= PAGE_TIME_LIMIT.seconds;
   return Math.max(noWorkerMs, notServingMs) >= PAGE_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;

@@ -19,7 +19,10 @@ export interface RecoveryFault {
   readonly nodesComeBack?: "first" | "last";
   /** Restricts the fault to a lab on a tailnet. @default false */
   readonly tailnet?: true;
-  /** Nomad accepts no job during the fault, so the moment's operation begins just before it. @default false */
+  /**
+   * Whether Nomad accepts no job during the fault. If so, the operation to be interrupted starts just before the fault.
+   * @default false
+   */
   readonly stopsNomad?: true;
   /** The lab's alert receiver is on the same machine, so no page can arrive during the fault. @default false */
   readonly stopsReceiver?: true;
@@ -125,7 +128,10 @@ export interface RecoveryCell {
   readonly fault: RecoveryFault;
   readonly moment: RecoveryMoment;
   readonly lasts: Duration;
-  /** Maximum total duration. If no page has arrived after `lasts`, the fault is held until one does. @default lasts */
+  /**
+   * Maximum duration of the fault. If no page has arrived after `lasts`, the fault continues until one does.
+   * @default lasts
+   */
   readonly atMost?: Duration;
 }
 
@@ -133,7 +139,7 @@ const SHORT_FAULT_DURATION = Duration.seconds(20);
 /** Fault duration long enough for both a deployment and its revert to fail. */
 const PAST_DEPLOYMENT_DEADLINE = Duration.seconds(90);
 
-/** The cells of `--quick`: each fault at its worst known moment. */
+/** The combinations that `--quick` runs: each fault during the operation in which it is known to do the most harm. */
 const QUICK_CELLS: readonly (readonly [fault: string, moment: RecoveryMoment["id"], lasts: Duration])[] = [
   ["vault", "deploy-worker", PAST_DEPLOYMENT_DEADLINE],
   ["vault", "deploy-api", SHORT_FAULT_DURATION],
@@ -149,12 +155,12 @@ const QUICK_CELLS: readonly (readonly [fault: string, moment: RecoveryMoment["id
   ["power", "steady", SHORT_FAULT_DURATION],
 ];
 
-/** Fault duration just over the minute within which an outage must page. */
+/** Fault duration just over one minute, the time within which an outage must trigger a page. */
 const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
 
 /**
- * Returns a seeded sample with every fault once. Moments are drawn without replacement, so that each occurs even in a
- * lab that skips the tailnet faults.
+ * Returns a seeded random sample that pairs each fault with one operation to interrupt. Operations are drawn without
+ * replacement, so that each occurs even in a lab that skips the tailnet faults.
  */
 export function sampleCells(seed: number): RecoveryCell[] {
   const random = new Random(seed);

@@ -1,5 +1,6 @@
 /**
- * Measures paging during a recovery cell from the lab's alert receiver: the page, its resolution, and heartbeat gaps.
+ * Measures paging during one fault of the recovery drill, from the lab's alert receiver: the page, its resolution, and
+ * gaps in the guardian's heartbeats.
  */
 import { z } from "zod";
 import type { Duration } from "../../../contracts/units";
@@ -25,7 +26,10 @@ export interface PagingMeasurements {
   /** Ids of the causes that critical alerts named, in order. */
   readonly causes: readonly string[];
   readonly resolutions: number;
-  /** Null if no heartbeat was recorded before the fault, because a gap then proves nothing. */
+  /**
+   * Longest gap in the guardian's heartbeats; null if none was recorded before the fault, because a gap then proves
+   * nothing.
+   */
   readonly longestHeartbeatGapSeconds: number | null;
   /** Whether the heartbeat gap was long enough for a dead man's switch to page. */
   readonly heartbeatWithheld: boolean;

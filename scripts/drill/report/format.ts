@@ -2,7 +2,7 @@
 import { pluralize } from "../../command/format";
 import type { EarlierRuns, Policy } from "../result";
 
-/** One-line description of each policy. */
+/** One-line description of each worker policy that the drill compares. */
 export const POLICY_DESCRIPTIONS: Readonly<Record<Policy, string>> = {
   lease: "the platform's worker, which runs only while it holds the lease",
   plain:

@@ -39,7 +39,8 @@ export function placeEventLabels(events: readonly { readonly share: number; read
     const clear = candidates
       .flatMap((label) => placeInLowestFreeRow(label, taken, lineCrossesLabel))
       .sort((a, b) => a.row - b.row)[0];
-    // Labels near the edges may have no clear row. A line then passes behind one of them, whose halo keeps it readable.
+    // Near the drawing's edges, an event line may cross the label in every row. The line then passes behind the label,
+    // whose halo keeps it readable.
     const chosen = clear ?? placeInLowestFreeRow(candidates[0], taken, () => false)[0];
     taken.push(chosen);
     placed.set(index, chosen);
@@ -89,7 +90,10 @@ function lineCrossesLabel(one: LabelBox, other: LabelBox): boolean {
 }
 
 export interface DimensionLine {
-  /** Start of the dimension line, as a fraction of the width like `to`. */
+  /**
+   * Start of the marker that spans a worker overlap or gap. Like `to`, it is a fraction of the drawing's
+   * width.
+   */
   readonly from: number;
   readonly to: number;
   readonly text: string;
@@ -104,7 +108,8 @@ export interface PlacedDimension {
 }
 
 /**
- * Places the labels of dimension lines in one row, giving earlier ones priority. A label without room yields undefined.
+ * Places the labels of the timeline's overlap and gap markers in one row, giving earlier ones priority. A label without
+ * room yields undefined.
  */
 export function placeDimensionLabels(dimensions: readonly DimensionLine[]): (PlacedDimension | undefined)[] {
   const taken: { left: number; right: number }[] = [];

@@ -5,14 +5,14 @@ import { FROZEN_AFTER_MS, TICK_MS, type CaseRun, type LeasePhase, type Policy, t
 export interface Lane {
   readonly node: string;
   readonly stretches: readonly (RunningInterval & {
-    /** The worker's number within its policy, from 1 in start order. */ readonly ordinal: number;
+    /** The worker's number among the workers of the same job, from 1 in start order. */ readonly ordinal: number;
   })[];
   readonly phases: readonly (Interval & Pick<LeasePhase, "phase" | "reason" | "allocation">)[];
 }
 
 /**
- * Returns one policy's lanes for a run.
- * @param nodes in display order, including nodes without a worker, so that both policies' lanes match
+ * Returns the timeline lanes of the leased or the plain workers in one drill run.
+ * @param nodes in display order, including nodes without a worker, so that the lanes of both worker jobs match
  */
 export function assignLanes(policy: Policy, run: CaseRun, nodes: readonly string[]): Lane[] {
   const own = run.stretches
@@ -40,7 +40,7 @@ export function assignLanes(policy: Policy, run: CaseRun, nodes: readonly string
   });
 }
 
-/** Returns the nodes on which a worker of either policy ran or was in standby. */
+/** Returns the nodes on which a leased or plain worker ran or was in standby. */
 export function workerNodeNames({ stretches, phases }: CaseRun): string[] {
   return [...new Set([...stretches, ...phases].map(({ node }) => node))].sort();
 }

@@ -1,4 +1,7 @@
-/** Renders the top of the report: the verdict, key figures for both policies, and the table of all cases. */
+/**
+ * Renders the top of the drill report: the verdict, key figures for the leased and the plain worker, and the table of
+ * all cases.
+ */
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { pluralize } from "../../command/format";
 import { countMissingRuns, drillVerdict, type CaseSummary, type WorstAndMedian } from "../analysis-summary";
@@ -23,7 +26,7 @@ export function verdictTitle(report: DrillReport): string {
   return `Held in what was run; ${missing.join(", ")}`;
 }
 
-/** Renders summary cards for the two policies side by side. */
+/** Renders summary cards for the leased and the plain worker side by side. */
 export function policyComparisonHtml(report: DrillReport): Html {
   return html`<div class="policies">${POLICIES.map((policy) => policyCard(policy, report))}</div>`;
 }
@@ -37,7 +40,8 @@ function policyCard(policy: Policy, { runs }: DrillReport): Html {
     return html`<div class="card ${policy}"><h2>${policy}</h2><p>${POLICY_DESCRIPTIONS[policy]}</p><p>Nothing was measured.</p></div>`;
   const measures = measured.map((run) => run.measures[policy]);
   const twice = measured.filter((run) => run.measures[policy].overlapMs > 0);
-  // Some cases allow the leased worker a short overlap. The plain policy has no expectations.
+  // Some drill cases allow two leased workers to overlap briefly. The plain worker has no expectations, so its overlaps
+  // are never marked as allowed.
   const allowed = policy === "lease" && twice.every(hasRunPassed);
   const where = [...new Set(twice.map(({ title }) => title))];
   const down = measures.filter(({ downForMs }) => downForMs === null).length;

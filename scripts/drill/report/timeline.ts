@@ -1,4 +1,4 @@
-/** Renders one repetition's timeline as responsive inline SVG, showing when each worker of both policies ran. */
+/** Renders the timeline of one drill run as responsive inline SVG, showing when each leased and plain worker ran. */
 import { truncateToWidth } from "../../deploy/preview/topology/drawing";
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { firstDisruptionTime, findWorkerOverlaps, findWorkerGaps } from "../analysis";
@@ -19,14 +19,14 @@ const POLICY_BLOCK_GAP = 12;
 const AXIS_HEIGHT = 24;
 const NAMES_WIDTH = 132;
 const POLICY_WIDTH = 46;
-/** Minimum width of a bar that shows its number, as a fraction of the drawing's width. */
+/** Minimum width of a bar that is labelled with its worker's number, as a fraction of the drawing's width. */
 const MIN_NUMBERED_BAR_FRACTION = 0.035;
 
 interface PolicyBlock {
   readonly policy: Policy;
   readonly top: number;
   readonly lanes: readonly Lane[];
-  /** The y coordinate at which the lanes end and the dimension lines begin. */
+  /** The y coordinate at which the lanes end and the markers for overlaps and gaps begin. */
   readonly bottom: number;
 }
 
@@ -80,7 +80,10 @@ function laneNamesSvg({ policy, top, lanes, bottom }: PolicyBlock, { measures }:
   })}<text class="${overlapMs > 0 ? "twice" : "quiet"}" x="${NAMES_WIDTH - 10}" y="${bottom + 15}" text-anchor="end">overlap ${formatDurationMs(overlapMs)}</text>`;
 }
 
-/** Shades the time from the first fault to the last heal. A momentary fault has no heal, and is not shaded. */
+/**
+ * Shades the time from the first fault until the last one was reverted. A momentary fault is never reverted, and is not
+ * shaded.
+ */
 function faultSvg({ events }: CaseRun, scale: TimeScale, top: number, bottom: number): Html {
   const of = (wanted: DrillEvent["kind"]): number[] => events.filter(({ kind }) => kind === wanted).map(({ at }) => at);
   const [from, until] = [Math.min(...of("fault")), Math.max(...of("heal"))];
@@ -113,7 +116,7 @@ function laneSvg({ stretches, phases }: Lane, policy: Policy, top: number, run: 
   return html`<line class="lane" x1="0" x2="100%" y1="${top + 2 + BAR_HEIGHT}" y2="${top + 2 + BAR_HEIGHT}"/>${stretches.map(({ instance, from, to, ordinal }) => html`<rect class="ran${ordinal % 2 ? "" : " even"}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${top + 2}" height="${BAR_HEIGHT}"><title>${policy} ${ordinal}, ${instance}: ${spanText(Math.max(from, run.from), Math.min(to, run.to), scale)}</title></rect>`)}${phases.map(({ from, to, phase, reason, allocation }) => html`<rect class="phase ${phaseClass(phase)}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${phaseTop}" height="${PHASE_BAR_HEIGHT}"><title>${phase}, allocation ${allocation}: ${spanText(from, to, scale)}${reason ? `; ${reason}` : ""}</title></rect>`)}`;
 }
 
-/** Renders each bar's number where there is room, clear of any overlap stripes. */
+/** Renders the worker's number on each timeline bar that has room for it, clear of any overlap stripes. */
 function ordinalsSvg(
   { stretches }: Lane,
   top: number,
@@ -140,8 +143,8 @@ function spanText(from: number, to: number, { zero }: TimeScale): string {
 }
 
 /**
- * Renders dimension lines for overlaps and gaps. Overlaps get label space first, then gaps, each longest first. A label
- * without room appears only in its line's tooltip.
+ * Renders duration markers for overlaps and gaps. Overlaps get label space first, then gaps, each longest first.
+ * A label without room appears only in its line's tooltip.
  */
 function dimensionsSvg(policy: Policy, run: CaseRun, scale: TimeScale, top: number, y: number): Html {
   const byLength = (intervals: readonly Interval[]): Interval[] =>

@@ -1,6 +1,6 @@
 /**
- * `gvfx smoke`, `sections` and `perf`: check that a side (legacy or Nomad) works, that the app's sections match their
- * switch, and how fast a side responds.
+ * `gvfx smoke`, `sections` and `perf`: check that a side (legacy or Nomad) works, that the app's Gold and Crypto
+ * sections are open or closed as configured, and how fast a side responds.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,4 +1,7 @@
-/** Resolves what the acceptance checks need for a side: its addresses, its API token, and access to its data. */
+/**
+ * Resolves what the acceptance checks need for a side (legacy or Nomad): its addresses, its API token, and access to
+ * its data.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../../contracts/services";
 import { kvPaths } from "../../../contracts/kv";
@@ -48,7 +51,8 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
     apart: NEW_ROW_WAIT,
     workerRuns: async () => {
       const { verdict } = await lease();
-      // After the data move, the legacy worker also writes to this Convex.
+      // The legacy worker, which holds no lease, counts too if it writes to the Convex being checked, as it does after
+      // the data move.
       return (
         verdict === "held" || (verdict === "unleased" && (await resolveConvexSide(connection, "legacy")) === convex)
       );
@@ -81,8 +85,8 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
 }
 
 /**
- * Returns the side whose Convex the given side writes to. Legacy uses the platform's once Consul records a successful
- * data move, and is assumed to use its own if that record cannot be read.
+ * Returns which deployment's Convex (legacy's or Nomad's) the given side writes to. Legacy uses Nomad's once Consul
+ * records a successful data move, and is assumed to use its own if that record cannot be read.
  */
 async function resolveConvexSide(connection: Connection, side: Side): Promise<Side> {
   if (side === "nomad") return side;

@@ -30,7 +30,7 @@ function findCatalogs(script: string): MarketCatalog[] {
     );
 }
 
-/** Checks that a page offers exactly the section's pairs, in order. */
+/** Checks that a frontend page offers exactly the trading pairs of its section (Gold or Crypto), in order. */
 export function checkPageCatalog(
   html: string,
   scripts: readonly string[],

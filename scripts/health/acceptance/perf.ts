@@ -1,6 +1,6 @@
 /**
- * Measures a side's latency relative to a recorded baseline, such as legacy's. A ratio between two machines is
- * meaningful where an absolute limit is not.
+ * Measures a deployment's latency relative to a recorded baseline, such as legacy's. It compares ratios, because
+ * absolute latency depends on the machine.
  */
 import { z } from "zod";
 import { fail, inconclusive, pass } from "../../command/outcome";

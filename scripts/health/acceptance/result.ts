@@ -29,8 +29,8 @@ export interface TimelineLane {
   readonly stretches: readonly {
     readonly from: number;
     readonly to: number;
-    /** `good`: served or ran; `bad`: failed; `fault`: a deliberate disruption. */ readonly kind:
-      "good" | "bad" | "fault";
+    /** `good`: requests were served or the job ran; `bad`: a failure; `fault`: a deliberate disruption. */
+    readonly kind: "good" | "bad" | "fault";
     readonly what: string;
   }[];
 }
@@ -79,7 +79,7 @@ async function runCheckSafely(run: AcceptanceCheck["run"], signal: AbortSignal):
 const MAX_LISTED_ITEMS = 6;
 
 /**
- * Combines checks into one outcome for a gate: the worst verdict, the checks that have it, and their fixes.
+ * Combines check results into one outcome for a gate: the worst verdict, the checks with that verdict, and their fixes.
  * @param again the command that shows every check
  */
 export function combineCheckResults(checks: readonly CheckResult[], again: string): Outcome {

@@ -1,4 +1,7 @@
-/** Checks that the Gold and Crypto sections match the switch, offer the pairs of the market catalog, and load their candles. */
+/**
+ * Checks that the app's Gold and Crypto sections are open or closed as the `sections` Consul key says, offer the pairs
+ * of the market catalog, and load their candles.
+ */
 import { z } from "zod";
 import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
@@ -56,7 +59,7 @@ export function sectionChecks(options: SectionsOptions): AcceptanceCheck[] {
           ),
         ),
     },
-    // Sections are closed until the data has moved.
+    // Check candles only for open sections. Sections stay closed until the data move has finished.
     ...(expected === "open" ? [candlesCheck(section, options)] : []),
   ]);
 }

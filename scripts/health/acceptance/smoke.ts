@@ -1,6 +1,6 @@
 /**
- * Checks that a side works, from its responses and the rows that it has written. The app returns 200 with zeros when
- * its store fails, so a good status and an empty list prove nothing. Recent rows followed by new ones do.
+ * Checks that a side (legacy or Nomad) works, from its responses and the rows that it has written. The app returns 200
+ * with zeros when its data store fails, so the checks also require recent rows, followed by new ones.
  */
 import { z } from "zod";
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
@@ -123,7 +123,8 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       title: "GET /ops/alerts",
       run: read("/ops/alerts", RESPONSE_SCHEMAS.alerts, rowCountFormatter("alert")),
     },
-    // Unlike the reads above, these fail when the app's store fails: without the store no agent trades.
+    // Unlike the routes above, the following ones fail when the app's data store fails. No trading agent can run
+    // without that store.
     {
       id: "api-agents",
       title: "GET /agents",
@@ -236,8 +237,8 @@ const rowCountFormatter =
   };
 
 /**
- * Sends a read to one side, and verifies that it responded. The gateway routes by a request header instead of its
- * traffic switch, and names the responding side in a header. Legacy is requested directly.
+ * Sends a read request to legacy or Nomad, and verifies that the response came from that side. A request header
+ * overrides the gateway's traffic switch, and a response header names the side. Legacy is requested directly.
  */
 async function requestSide(
   side: Side,

@@ -10,7 +10,8 @@ import { requestApp } from "../../systems/app/request";
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 /**
- * Returns the workloads for a side. Like the app's own scripts, they use a single address: the side's first.
+ * Returns the performance workloads for legacy or Nomad. Like the app's own performance scripts, they use only one
+ * address, the first.
  * @throws Error when the lab is not running, or a credential is missing
  */
 export async function perfWorkloads(connection: Connection, side: Side): Promise<Workload[]> {

@@ -1,4 +1,7 @@
-/** `gvfx alerts test`: has the running guardian send an alert, with its own secrets, queue and network path. */
+/**
+ * `gvfx alerts test`: makes the running guardian send a test alert, which exercises its real secrets, queue and network
+ * path.
+ */
 import { Command } from "commander";
 import { z } from "zod";
 import { GUARDIAN_PORT, JOBS } from "../../../contracts/services";

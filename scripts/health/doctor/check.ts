@@ -13,7 +13,7 @@ export interface Check {
   run(context: DoctorContext): Promise<Outcome>;
 }
 
-/** A pass that deserves attention. It changes neither the verdict nor the exit status. */
+/** A passing check outcome with a warning. It changes neither the overall verdict nor the exit status. */
 export type Warning = Extract<Outcome, { verdict: "pass" }> & { readonly warning: true; readonly mend: string };
 
 export function warn(detail: string, mend: string): Warning {

@@ -39,7 +39,10 @@ const RUN_TIMEOUT = Duration.seconds(60);
 export interface DoctorDependencies extends CommandIo {
   /** Loads the environment. @default the one that GVFX_ENV names */
   readonly environment?: () => Environment;
-  /** Finds the placeholder values in an environment. @default those left from the worked example */
+  /**
+   * Finds the placeholder values in an environment.
+   * @default finds values left over from the example environment
+   */
   readonly toFillIn?: typeof findPlaceholders;
   readonly apis?: ApiAddresses;
   /** Show progress while checks run. @default whether standard output is a terminal */
@@ -65,8 +68,8 @@ export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
 }
 
 /**
- * Returns a failing check for each placeholder left from the worked example. These replace the real checks, whose
- * addresses would not exist.
+ * Returns a failing check for each placeholder value left over from the example environment. These replace the real
+ * checks, which would contact nonexistent addresses.
  */
 function placeholderChecks(env: Environment, values: ReturnType<typeof findPlaceholders>): Check[] {
   const file = environmentFilePath(env.name);

@@ -40,7 +40,7 @@ async function readPrometheusAlerts({ env, urls }: Connection, since: number, no
     env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port })),
   );
   const step = Math.max(MIN_QUERY_STEP_SECONDS, Math.ceil((now - since) / 1_000 / MAX_POINTS_PER_SERIES));
-  // Outages come from the ledger, with their cause.
+  // Exclude outage alerts, because they are read from the guardian's ledger, which also records their cause.
   const query = `ALERTS{alertstate="firing",alertname!="Outage"}`;
   const series = await queryRange(candidates, query, { start: since / 1_000, end: now / 1_000, step });
   return series.flatMap(({ metric, values }) =>

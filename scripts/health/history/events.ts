@@ -14,7 +14,9 @@ export interface HistoryEvent {
   /** The event's subject: a node, a job, or a comma-separated list of jobs. */
   readonly who: string;
   readonly what: "away" | "closed" | "nothing ran" | "deployed" | "deploy failed" | "alert" | "said" | "killed";
-  /** The node that took over, why a deploy failed or a task was killed, or the text of a message. */
+  /**
+   * Detail of the event: the node that took over, why a deploy failed or a task was killed, or the text of a message.
+   */
   readonly then?: string;
 }
 

@@ -1,4 +1,4 @@
-/** Reads, evaluates and formats the claims of operator commands for `gvfx status`. */
+/** Reads, evaluates and formats claims (Consul records of operator commands in progress) for `gvfx status`. */
 import { openClaims } from "../../procedure/open-claims";
 import { formatClaim, type ClaimStatus } from "../../procedure/claims";
 import type { Connection, CommandHints } from "../../systems/connection";
@@ -7,7 +7,10 @@ import type { Problem, QueryResult } from "./report";
 
 export interface ObservedClaims {
   readonly claims: QueryResult<readonly ClaimStatus[]>;
-  /** Why the cutover's ledger was not read. A cutover that wrote no claim is recorded only there. */
+  /**
+   * Why the cutover's ledger could not be read. The ledger is the only record of a running cutover that wrote no claim
+   * to Consul.
+   */
   readonly ledgerError?: string;
 }
 

@@ -18,18 +18,20 @@ const STALE_AFTER = Duration.seconds(6 * STREAM_REPORT_SECONDS);
 export interface BackupReports {
   readonly runs: BackupStatus;
   readonly stream: StreamStatus;
-  /** When gvfx-backup-stream was first deployed, if that is known and it has no stream yet. */
+  /**
+   * When the gvfx-backup-stream job was first deployed. Set only if that is known and the job has no WAL stream yet.
+   */
   readonly deployedAt?: Date;
 }
 
 export interface ContinuousBackup {
-  /** `starting` means a new stream whose first base backup is not overdue yet. */
+  /** State of the continuous backup. `starting` means a new WAL stream whose first base backup is not overdue yet. */
   readonly state: "streaming" | "starting" | "unhealthy";
   /** The newest recoverable range; `data backups` lists all. Absent until the current stream has a base backup. */
   readonly range?: { readonly from: Date; readonly until: Date };
   /** Age of the newest recovery point; absent when there is none. */
   readonly lagSeconds?: number;
-  /** Set while the backup node is down, so that backups are stored beside the data. */
+  /** Set while the backup node is down, in which case backups are stored on the data node. */
   readonly singleNode?: { readonly node: string; readonly offSite: boolean };
   readonly problem?: Problem;
 }
@@ -59,7 +61,7 @@ export function assessContinuousBackup(
   const { maxLag, lateAfter, s3 } = env.dataPlane.backup;
   const [reportedAt, until, from] = [stream.reportedAt, stream.until, runs.recoverableFrom].map(parseTime);
   const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
-  // The stream has advanced since a fresh report was written, so measure its lag at the time of the report.
+  // If the report is fresh, measure the lag at the time it was written, because the WAL stream has advanced since then.
   const markAge = (isFresh ? reportedAt : +now) - until;
   const lags = [stream.base ? markAge : NaN, +now - parseTime(runs.recoveryPoint)].filter(Number.isFinite);
   const age = +now - (stream.stream ? streamStartTime(stream.stream) : (deployedAt?.getTime() ?? NaN));
@@ -69,7 +71,8 @@ export function assessContinuousBackup(
     const why = stream.problem ? ` (${stream.problem})` : "";
     if (!stream.reportedAt) return isNew ? undefined : [`${JOBS.backupStream} has never reported`];
     if (!isFresh) return [`${JOBS.backupStream} has not reported since ${stream.reportedAt}`];
-    // The report keeps the latest WAL break indefinitely, even after a new recoverable range has begun.
+    // Ignore a break in the WAL chain that precedes the current recoverable range: the report keeps the latest break
+    // indefinitely.
     if (!stream.base && stream.brokenAt && !(parseTime(stream.brokenAt) < from))
       return [
         `the WAL chain broke at ${stream.brokenAt} (${stream.broken}), and there is no new base backup yet`,

@@ -28,8 +28,8 @@ export async function backupAge(env: Environment, nomad: NomadClient, help: Comm
 }
 
 /**
- * Returns each live feed's age for the first pair that must have rows. One worker ingests all pairs, and `smoke` checks
- * each.
+ * Returns the age of each live feed's newest row, for the first trading pair that must have rows. One pair is enough,
+ * because one worker ingests them all; `gvfx smoke` checks every pair.
  */
 export async function feedAges(env: Environment, data: MarketData, help: CommandHints): Promise<Freshness[]> {
   const pairs = env.markets.bingxOverride ?? allPairs(env.markets);

@@ -22,7 +22,7 @@ export interface PlatformSources {
   readonly nomad: () => NomadClient;
   /** Returns clients for the Consul servers, any one of which can provide the status. */
   readonly consul: () => readonly ConsulClient[];
-  /** Absent in an environment without Vault. */
+  /** Returns the Vault client. Absent in an environment without Vault. */
   readonly vault?: () => VaultClient;
   readonly lease: () => LeaseSources;
   /** Detects workers that run without the lease. */

@@ -34,14 +34,14 @@ export interface ObservedPlatform {
     readonly servers: readonly { readonly name: string; readonly healthy: boolean }[] | undefined;
     readonly failingAllocations: ReadonlySet<string>;
   }>;
-  /** Absent in an environment without Vault. */
+  /** Vault's seal status. Absent in an environment without Vault. */
   readonly vault?: QueryResult<{ readonly initialized: boolean; readonly sealed: boolean }>;
   /**
    * The API's health through each node's gateway, as a client sees it. This may differ from what Nomad and Consul
    * report.
    */
   readonly gateways: readonly { readonly node: string; readonly problem: string | undefined }[];
-  /** Which side may run the worker, and which one does. */
+  /** Which side (legacy or Nomad) may run the worker, and which one does. */
   readonly lease: QueryResult<LeaseStatus>;
   /** The servers, clients and jobs that the environment should have. */
   readonly expected: {
@@ -146,9 +146,9 @@ function colocatedReplicaProblems(
 }
 
 /**
- * Returns the suggested fix for an unhealthy job. If a healthy node lacks its allocation, that is a job evaluation, in
- * case the guardian is down or its own was denied. An unhealthy node is reported separately, and gets its allocation
- * when it recovers.
+ * Returns the command to suggest for an unhealthy job. If a healthy node lacks the job's allocation, the command forces
+ * a job evaluation, in case the guardian is down or was not allowed to request one. An unhealthy node is reported
+ * separately, and gets its allocation when it recovers.
  */
 function suggestJobFix(
   { id, kind, dead, allocations }: JobStatus,
@@ -158,7 +158,8 @@ function suggestJobFix(
   const takesWork = (name: string) =>
     "value" in nomad &&
     nomad.value.nodes.some((node) => node.name === name && node.status === "ready" && node.eligible && !node.draining);
-  // The backup stream runs on only one node, which may be the one that is down.
+  // The backup stream job runs on only one node, so it counts as missing only if it has no allocation and every node is
+  // available.
   const isMissingOn = (name: string): boolean =>
     id === JOBS.backupStream
       ? allocations.length === 0 && expected.nodes.every(takesWork)
@@ -360,7 +361,10 @@ export interface Freshness {
   readonly what: string;
   /** Time of the newest item; undefined if there is none. */
   readonly since: Date | undefined;
-  /** Deadline for the first item, if its job is new and has not failed. Until then, having none is not a problem. */
+  /**
+   * When the first row or backup is due, if the job that produces it is new and has not failed. Until then, having none
+   * is not a problem.
+   */
   readonly firstDue?: Date;
   readonly atMost: Duration;
   readonly help: string;

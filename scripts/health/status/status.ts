@@ -39,17 +39,17 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly ends: readonly Expiry[];
   readonly claims: ObservedClaims["claims"];
   readonly continuousBackup: QueryResult<ContinuousBackup>;
-  /** A missing or stale kit is a warning, not a problem: the platform runs without one. */
+  /** Status of the recovery kit. A missing or stale kit is only a warning, because the platform runs without one. */
   readonly kit: KitStatus;
   /**
-   * The trading halt's state; absent if Consul records no halt. A complete halt is not a problem, because the operator
-   * ordered it.
+   * The trading halt's state; absent if Consul records no halt. A halt that is fully in effect is not reported as a
+   * problem, because the operator ordered it.
    */
   readonly trading?: TradingState;
   readonly problems: readonly Problem[];
   /** What could not be checked, and why. */
   readonly unasked: readonly string[];
-  /** Absent in an environment without Vault. */
+  /** Vault's display name. Absent in an environment without Vault. */
   readonly vaultName?: string;
 }
 
@@ -82,8 +82,8 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
 }
 
 /**
- * Returns the feeds' ages, but only while Nomad's worker holds the lease. Before that, its Convex is expected to
- * receive no rows.
+ * Returns the age of each market data feed, but only while Nomad's worker holds the lease. Before that, the platform's
+ * Convex is expected to receive no rows.
  */
 async function readFeedAges(
   connection: Connection,
@@ -96,8 +96,8 @@ async function readFeedAges(
 }
 
 /**
- * Verifies that Convex's admin key is readable. The reader token may not read secrets, which leaves the feeds unchecked
- * instead of reporting a problem.
+ * Verifies that Convex's admin key is readable. Nomad's reader token cannot read secrets; with that token, the feeds
+ * are listed as unchecked instead of as a problem.
  */
 async function requireAdminKey(connection: Connection): Promise<void> {
   connection.secrets("read Convex's admin key, which is needed to check the feeds' ages");

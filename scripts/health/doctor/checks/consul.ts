@@ -92,8 +92,8 @@ async function checkAuthMethod({ consul, env }: DoctorContext): Promise<Outcome>
 }
 
 /**
- * Checks that autopilot keeps a stopped server. A removed server rejoins without a vote at first, so losing another
- * node then stops Consul, and with it the worker.
+ * Checks that Consul's autopilot does not remove a stopped server. A removed server first rejoins as a non-voter, so
+ * losing another node at that time would stop Consul, and with it the worker.
  */
 async function checkAutopilot({ consul, env }: DoctorContext): Promise<Outcome> {
   const { length } = env.consul.servers;

@@ -85,7 +85,10 @@ export function deviceOutcome(expected: ExpectedDevice, devices: readonly Tailne
   return pass(found.map(({ address, device }) => `${device?.name} ${address}`).join(", "));
 }
 
-/** Checks key expiry. A device whose key expires immediately drops out of the tailnet, and so out of the cluster. */
+/**
+ * Checks a device's Tailscale key expiry. When the key expires, the device drops out of the tailnet, and so out of the
+ * cluster.
+ */
 export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
   const found = matchDevicesByAddress(expected, devices);
   const ending = found.flatMap(({ device }) =>

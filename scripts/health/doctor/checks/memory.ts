@@ -13,7 +13,7 @@ export function memoryCheck(env: Environment): Check {
     title: "memory limits",
     needs: nodes.map(({ user, host, port }) => `ssh ${user}@${host}:${port}`),
     async run(context) {
-      // Each node's SSH check reports why its facts are missing.
+      // Ignore a failed node probe here, because that node's SSH check reports the error.
       const facts = await Promise.all(nodes.map((node) => context.facts(node).catch(() => undefined)));
       const totalsMib = facts.flatMap((node) => node?.memoryMib ?? []);
       return totalsMib.length === nodes.length

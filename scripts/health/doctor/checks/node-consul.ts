@@ -57,7 +57,7 @@ function checkUnfixableProblems(
 export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
   if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const enforced = deniesByDefault(agent.config);
-  // Without default deny, every token appears to have every permission.
+  // Unless Consul's ACLs deny by default, every token appears to have every permission, so no token counts as verified.
   const stored = enforced ? agent.storedTokens : [];
   const missing = (["agent", "dns"] satisfies TokenRole[]).filter((role) => !stored.includes(role));
   if (missing.length === 0) return pass("agent and DNS tokens are stored");

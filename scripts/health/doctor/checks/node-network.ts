@@ -33,7 +33,7 @@ export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFa
     return fail("Tailscale does not respond", `On ${node.name}: systemctl enable --now tailscaled; tailscale status`);
   const { keyExpiry, online } = tailscale.self;
   if (!online) return fail("is not online in the tailnet", `On ${node.name}: tailscale status; tailscale up`);
-  // Foundation manages the devices whose names it knows.
+  // Foundation's first deploy disables key expiry, but only on devices whose tailnet name is configured.
   if (keyExpiry && !marked && node.tailnetName !== undefined)
     return pass(`expires at ${keyExpiry.toISOString()}; foundation disables that`);
   if (keyExpiry)

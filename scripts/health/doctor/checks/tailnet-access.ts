@@ -23,7 +23,8 @@ export async function scopesOutcome(env: TailnetEnvironment, tailscale: Tailscal
 }
 
 /**
- * Checks that the OAuth client can tag the nodes. A client may assign only its own tags and the tags that those own.
+ * Checks that the Tailscale OAuth client can tag the nodes. A client may assign only its own tags, and tags that list
+ * one of them as an owner.
  */
 export async function clientTagOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
   const granted = await tailscale.scopes();

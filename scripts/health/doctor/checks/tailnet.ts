@@ -104,7 +104,8 @@ async function checkDeviceTags(
 ): Promise<Outcome> {
   const devices = await context.devices(tailscale);
   const outcome = tagOutcome(expected, devices, () => true);
-  // The legacy host's tag comes with foundation's policy, and only the data move needs it.
+  // The legacy host's tag may not be defined until foundation deploys its tailnet policy. Only the data move needs that
+  // tag.
   if (outcome.verdict === "pass" || expected.id !== "legacy") return outcome;
   const live = JSON.stringify(await tailscale.policy());
   return tagOutcome(expected, devices, (tag) => live.includes(`"${tag}":`));

@@ -88,7 +88,7 @@ const NON_DNS_PORTS: readonly number[] = [P.consulSerfLan, P.consulSerfWan];
 
 /**
  * Reads the configuration, process details and token state of a node's Consul agent.
- * @throws SshFailure, UnreadableFacts, or ZodError if the agent's settings have an unknown format
+ * @throws SshFailure, IncompleteProbeOutput, or ZodError if the agent's settings have an unknown format
  */
 export async function readConsulAgent(run: RunOnNode, query: AgentQuery): Promise<ConsulAgent> {
   const listeners = query.listeners.filter(({ program }) => program === "consul");

@@ -36,7 +36,8 @@ export function settingsCommands({ config, process }: ReadableAgent, settings: S
   );
   const notes = [
     "node_name" in settings && `To keep the name ${config.NodeName}, rename the node in the environment file instead.`,
-    // When the old name expires, the server's peers also forget the address of the new name.
+    // When a renamed Consul server's old name expires, its peers also drop the address that the new name uses, so they
+    // need a restart.
     "node_name" in settings &&
       config.ServerMode &&
       "After renaming a server, wait until consul members no longer lists the old name, then restart the others in turn.",

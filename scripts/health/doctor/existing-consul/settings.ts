@@ -11,7 +11,10 @@ export type Settings = Readonly<Record<string, SettingValue>>;
 type Node = Pick<ProbedNode, "name" | "address" | "role">;
 
 const WILDCARDS = ["0.0.0.0", "[::]"];
-/** A follower notices a lost leader within two heartbeat timeouts, and the election may take a third. */
+/**
+ * Length of a Consul election in heartbeat timeouts: a follower notices a lost leader within two, and the vote may take
+ * a third.
+ */
 const TIMEOUTS_PER_ELECTION = 3;
 
 export function missingSettings(env: Environment, node: Node, { config, storedTokens }: ReadableAgent): Settings {
@@ -36,7 +39,7 @@ export function missingSettings(env: Environment, node: Node, { config, storedTo
     ["acl.enable_token_persistence", true, needsTokens && !config.ACLTokens.EnablePersistence],
     ["ports.http", CLUSTER_PORTS.consulHttp, config.HTTPPort !== CLUSTER_PORTS.consulHttp],
     ["ports.dns", CLUSTER_PORTS.dns, config.DNSPort !== CLUSTER_PORTS.dns],
-    // The heartbeat timeout is the multiplier times one second.
+    // Consul's Raft heartbeat timeout is `raft_multiplier` times one second.
     [
       "performance.raft_multiplier",
       multiplier,

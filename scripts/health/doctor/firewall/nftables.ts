@@ -41,7 +41,7 @@ export function parseNftables(json: unknown): BaseChain[] | undefined {
   return entries?.flatMap(({ chain }): BaseChain[] => {
     if (!chain || !["ip", "inet"].includes(chain.family)) return [];
     const { family, table, name, hook, policy } = chain;
-    // Docker's own table accepts what Docker publishes.
+    // Skip Docker's own table, which accepts traffic to every port that Docker publishes.
     if ((hook !== "input" && hook !== "forward") || table === "docker-bridges") return [];
     const sameTable = (other: z.output<typeof tableMemberSchema> | undefined): boolean =>
       other?.family === family && other.table === table;

@@ -1,5 +1,6 @@
 /**
- * Simulates a connection's first packet through netfilter chains. For an unsupported match, both outcomes are explored.
+ * Simulates a connection's first packet through netfilter chains. A rule condition that cannot be evaluated is tried as
+ * both matching and not matching.
  */
 import { BlockList, isIPv4 } from "node:net";
 

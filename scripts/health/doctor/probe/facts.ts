@@ -50,7 +50,7 @@ export interface TailscaleFacts {
     | {
         readonly name: string;
         readonly addresses: readonly string[];
-        /** Undefined if the key does not expire. */ readonly keyExpiry: Date | undefined;
+        /** When the node's Tailscale key expires; undefined if it does not. */ readonly keyExpiry: Date | undefined;
         readonly online: boolean;
       }
     | undefined;
@@ -81,7 +81,7 @@ export interface NodeFacts {
   readonly programs: Readonly<Record<string, string | undefined>>;
   readonly docker: DockerFacts | undefined;
   readonly dockerRoot: string | undefined;
-  /** Undefined if Tailscale is not installed. */
+  /** Tailscale's state on the node; undefined if Tailscale is not installed. */
   readonly tailscale: TailscaleFacts | undefined;
   /** Listening sockets; undefined if they could not be listed. */
   readonly listeners: readonly Listener[] | undefined;

@@ -12,7 +12,7 @@ export class UnreadableFacts extends Error {
 export class FactLines {
   private readonly facts = new Map<string, string[]>();
 
-  /** @throws UnreadableFacts if the output lacks the begin or end marker */
+  /** @throws IncompleteProbeOutput if the output lacks the begin or end marker */
   constructor(lines: readonly string[]) {
     const begin = lines.indexOf(PROBE_BEGIN_MARKER);
     const end = lines.lastIndexOf(PROBE_END_MARKER);

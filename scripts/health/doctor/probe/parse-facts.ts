@@ -19,7 +19,7 @@ import type {
 import { parseDockerConfig, type CredentialHelperState } from "./docker-config";
 import { FactLines } from "./lines";
 
-/** Parses the probe's output lines. @throws UnreadableFacts if the script did not finish */
+/** Parses the probe's output lines. @throws IncompleteProbeOutput if the script did not finish */
 export function parseFacts(lines: readonly string[], clock: ClockOffset | undefined): NodeFacts {
   const facts = new FactLines(lines);
   const { all, one, parts } = facts;

@@ -6,7 +6,10 @@ import { parseFacts } from "./parse-facts";
 import type { ProbePlan } from "./plan";
 import { CLOCK_PROMPT, probeScript } from "./script";
 
-/** Runs the probe script on a node, and returns its facts and clock offset. @throws SshFailure, UnreadableFacts */
+/**
+ * Runs the probe script on a node, and returns its facts and clock offset.
+ * @throws SshFailure, IncompleteProbeOutput
+ */
 export async function probeNode(
   node: SshTarget,
   plan: ProbePlan,
