@@ -97,7 +97,7 @@ export const labWithoutTailnet: EnvironmentInput = {
   },
   // Images are on the nodes before a job needs them, and start in seconds.
   rollout: { healthyDeadline: "90s" },
-  // memoryMax lets the real app run in place of the doubles (GVFX_APP_SOURCE).
+  // memoryMax leaves room to run the real app (GVFX_APP_SOURCE) in place of its test doubles.
   resources: {
     api: { cpuMhz: 200, memory: "192MiB", memoryMax: "1GiB" },
     frontend: { cpuMhz: 100, memory: "128MiB", memoryMax: "1GiB" },
@@ -116,7 +116,7 @@ export const labWithoutTailnet: EnvironmentInput = {
     },
     worker: {
       ...production.tuning.worker,
-      // A second worker is detected within three of these intervals.
+      // The guardian detects a second worker within three runs of the app's data source monitor.
       DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",
       BINGX_BASE_URL: `http://${EXCHANGE}:8080`,
       BINGX_WS_URL: `ws://${EXCHANGE}:8080/ws`,
@@ -125,13 +125,14 @@ export const labWithoutTailnet: EnvironmentInput = {
     rlService: production.tuning.rlService,
   },
   coverage: {
-    // Covers three funding settlements, and as many candles as three requests return.
+    // 24 hours of history cover three funding settlements, and as many candles as three requests to the exchange
+    // return.
     history: "24h",
     // The test doubles ingest only this interval.
     intervals: ["1m"],
     live: "3m",
-    // The worker double covers every pair and feed in 7 to 25 s. These limits allow twice that, plus a data move's 10 s
-    // freeze.
+    // The worker's test double writes every pair and feed within 7 to 25 s. The allowed gaps are twice that, plus the
+    // 10 s for which a data move stops writes.
     maxSilence: {
       candles: "2m",
       orderbook: "1m",
@@ -188,7 +189,8 @@ export const labWithoutTailnet: EnvironmentInput = {
       stopFrontend: "scripts/stop-frontend.sh",
     },
     convexUrl: "http://100.127.0.61:3210",
-    // Only the platform's API reads the double of TradingView. End-to-end tests add the second key to legacy's env file.
+    // Only the platform's API reads TradingView's test double, so its URL differs. End-to-end tests add LAB_TICK_FOLDER
+    // to legacy's env file.
     acceptedDifferences: ["TRADINGVIEW_PROFILE_URL", "LAB_TICK_FOLDER"],
   },
   dataMove: {
@@ -201,7 +203,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     timescale: { host: "127.0.0.1", port: 5433, database: "legacy", schema: "public" },
     room: "1GiB",
     ordersWithin: "30s",
-    // The worker double writes every 100 ms, and begins a run every ten seconds.
+    // A short quiet period still detects a running worker: its test double writes every 100 ms, and begins an ingestion
+    // run every ten seconds.
     quietFor: "5s",
     writesWithin: "60s",
     criticalTables: ["agent_configurations", "ingestion_runs"],
@@ -209,10 +212,11 @@ export const labWithoutTailnet: EnvironmentInput = {
 
   cutover: {
     ...production.cutover,
-    // Short enough to wait for in a rehearsal.
+    // The watch period after the cutover is short enough to wait for in a rehearsal.
     watch: "1m",
     trafficRequests: 80,
-    // A generous limit, because legacy, the platform, the load generator and all other programs share the host's cores.
+    // The latency limit is generous, because legacy, the platform, the load generator and all other programs share the
+    // host's cores.
     perfAtMostRatio: 5,
   },
 
@@ -324,7 +328,7 @@ export const labWithEgress: EnvironmentInput = {
     askedAt: [`http://${EXCHANGE_PUBLIC_ADDRESS}:8080/ip`],
   },
   tailnet: { ...(lab.tailnet as Extract<EnvironmentInput["tailnet"], { enabled: true }>), exitNodeTag: "tag:exit" },
-  // Legacy reaches the same exchange by its tailnet address.
+  // Legacy reaches the same exchange by its tailnet address, so its exchange URLs may differ from the platform's.
   legacy: {
     ...lab.legacy,
     acceptedDifferences: [...lab.legacy.acceptedDifferences!, "BINGX_BASE_URL", "BINGX_WS_URL"],

@@ -39,8 +39,8 @@ function selectProductionExport(exported: {
 const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, lab };
 /**
  * Variants of the lab, which can be selected by name but are not listed as environments. Most share the lab's name and
- * state: after a loss, without a tailnet, behind exit nodes, and with S3. Legacy on a node and existing machines are
- * separate labs.
+ * Terraform state: those after a node loss, without a tailnet, behind exit nodes, and with S3. The variants with legacy
+ * on an app node and with existing machines are separate labs.
  */
 const LAB_VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-without-server-1": labWithoutServer1,

@@ -17,7 +17,7 @@ const ZERO_CHECKSUM = /^0{64}$/;
  * valid everywhere.
  */
 const MACHINE_ADDRESS = /\b(?!(100\.100\.100\.100|127\.0\.0\.1)\b)\d+\.\d+\.\d+\.\d+\b/;
-/** Matches the environment sections whose addresses commands connect to. */
+/** Matches the environment sections that contain addresses to which gvfx commands connect. */
 const CONNECTED_SECTIONS = /^(nodes|witness|nomad|consul|vault|images)\b/;
 
 const exampleValues = [...collectStrings(production), ...collectStrings(staging)].map(({ value }) => value);
@@ -60,7 +60,7 @@ function collectStrings(value: unknown, path = ""): PlaceholderValue[] {
   );
 }
 
-/** Returns whether any placeholder is in a section whose addresses commands connect to. */
+/** Returns whether any placeholder is in an environment section with addresses to which gvfx commands connect. */
 export function hasClusterPlaceholders(values: readonly PlaceholderValue[]): boolean {
   return values.some(({ path }) => CONNECTED_SECTIONS.test(path));
 }

@@ -81,5 +81,6 @@ const environment: EnvironmentFile = {
 };
 
 export default environment;
-// For files that build on the earlier example, with Vault. To build on the values above, import the default export.
+// Re-exports the earlier example, with Vault, for environment files that still build on it. To build on the values
+// above, import the default export.
 export { production } from "#former-production";

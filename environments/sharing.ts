@@ -112,6 +112,7 @@ export function recordEnvironmentUse(used: EnvironmentIdentity): void {
     mkdirSync(dirname(note), { recursive: true });
     writeFileSync(note, text);
   } catch {
-    // A read-only directory cannot receive output or state either, so no other environment can overwrite them.
+    // Ignore a failure to write the usage record: a read-only directory holds no new output or state that another
+    // environment could overwrite.
   }
 }

@@ -11,7 +11,8 @@ import { parseArgs } from "node:util";
 const here = dirname(fileURLToPath(import.meta.url));
 
 /**
- * The app's images by name. Each maps the build arguments for the base images of its download stages to their defaults.
+ * The app's images by name. Each entry lists the build arguments that select the base images of its download stages,
+ * with their default values.
  */
 export const APP_IMAGES = {
   backend: { BUN_BUILD_IMAGE: "oven/bun:1-debian" },

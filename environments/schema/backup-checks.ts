@@ -5,19 +5,25 @@ import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 
-/** With a shorter interval, a backup would still be running when the next one starts. */
+/** Minimum backup interval. With a shorter one, a backup would still be running when the next one starts. */
 const SHORTEST_INTERVAL = Duration.minutes(5);
-/** Time allowed for the run that follows a failed run. The steps after its copy may take as long as one interval. */
+/**
+ * Time allowed for the backup run that follows a failed one, before the backup counts as late. A longer backup interval
+ * replaces this value, because the steps after the copy may take one interval.
+ */
 const RETRY_RUN_ALLOWANCE = Duration.minutes(10);
 /**
- * RPO for losing the data node while no stream is running. It must cover one interval plus the time that a run needs to
- * store its copy.
+ * RPO for losing the data node while the continuous backup is not running. It must cover one backup interval plus the
+ * time that a backup run needs to store its copy.
  */
 const DATA_NODE_RPO = Duration.minutes(15);
 const TIME_TO_STORE_RUN = Duration.minutes(5);
-/** Two WAL segments: with less, every switch to a new segment could break the chain. */
+/** Minimum `maxSlotWal`: two WAL segments. With less, every switch to a new segment could break the WAL chain. */
 const SMALLEST_SLOT_WAL = Size.mebibytes(32);
-/** Lower limit for `maxLag`. The stream's status may be one report old, and one more report may fail. */
+/**
+ * Minimum `maxLag`: three status intervals of the backup stream. Its status may be one interval old, and one more
+ * update may fail.
+ */
 const SHORTEST_LAG = Duration.seconds(3 * STREAM_REPORT_SECONDS);
 const DAY = Duration.days(1);
 const BACKUP_FIELD_PATH = "dataPlane.backup";

@@ -111,7 +111,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
   }),
   z.strictObject({
     enabled: z.literal(false),
-    /** Why it is disabled. */
+    /** Why Vultr is off. */
     reason: nonEmpty("the lab's witness is a container"),
   }),
 ]);

@@ -58,7 +58,7 @@ export function defaultsFor(file: unknown) {
     return { version, url: releaseUrl(id, version) };
   };
   const ssh = { port: 22 };
-  // The app's default of 15 s would end a training call, which takes up to 20 minutes.
+  // The app's default RL service timeout of 15 s would abort a training call, which takes up to 20 minutes.
   const RL_SERVICE_TIMEOUT_MS = "1200000";
 
   return {
@@ -235,10 +235,11 @@ export function defaultsFor(file: unknown) {
       room: "20GiB",
       ordersWithin: "10m",
       stopGrace: "40s",
-      // Longer than BINGX_MARKET_DATA_INTERVAL_MIN (1 minute), so that a worker that was not stopped begins a run and
-      // is detected.
+      // The quiet period exceeds BINGX_MARKET_DATA_INTERVAL_MIN (1 minute), so that a worker that was not stopped
+      // begins an ingestion run and is detected.
       quietFor: "75s",
-      // BINGX_MARKET_DATA_INTERVAL_MIN is 1, and a run over nine pairs takes up to two minutes.
+      // The worker starts an ingestion run every minute (BINGX_MARKET_DATA_INTERVAL_MIN), and a run over nine pairs
+      // takes up to two minutes.
       writesWithin: "5m",
       criticalTables: [
         "trades",
@@ -252,7 +253,7 @@ export function defaultsFor(file: unknown) {
     cutover: {
       watch: "48h",
       trafficRequests: 200,
-      // The gateway adds a millisecond or two; 50% more latency has another cause.
+      // The gateway adds only a millisecond or two, so latency 50% above the baseline must have another cause.
       perfAtMostRatio: 1.5,
       guardianMode: "advise",
       rollback: {

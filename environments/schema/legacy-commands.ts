@@ -33,7 +33,8 @@ const startBackendCommand = (entry: string, pidFile: string, log: string, ...wra
   bashCommand(
     `if kill -0 "$(cat ${pidFile} 2>/dev/null)" 2>/dev/null; then exit 0; fi`,
     "command -v bun >/dev/null || { echo bun is not on the PATH of the login shell >&2; exit 1; }",
-    // Bun would load .env.local itself, but the gates can inspect only the variables that a process starts with.
+    // Export CONVEX_URL although Bun would load .env.local itself: the migration's checks can inspect only the
+    // variables that a process starts with.
     exportFromEnvFile(".env.local", "CONVEX_URL"),
     "if [ -f backend/.env ]; then set -a; . backend/.env; set +a; fi",
     "mkdir -p .pids",

@@ -103,7 +103,7 @@ export const legacySchema = z.strictObject({
     z.array(withExample(z.string().regex(/^[\w.-]+$/, "must be an environment key, without its value"), "TZ")),
     ["TZ"],
   ).optional(),
-  /** Permanently retires legacy and revokes its lease token. Requires evidence of a completed watch. */
+  /** Permanently retires legacy and revokes its lease token. Requires a completed `cutover.watch`. */
   retired: z.boolean(),
 });
 

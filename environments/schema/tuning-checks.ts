@@ -6,7 +6,7 @@ import type { AppService } from "../../contracts/services";
 import type { Environment } from "../schema";
 import type { Finding } from "./cross-checks";
 
-/** Keys that the platform sets itself, so tuning may not. */
+/** Environment variables that the platform sets itself, by service. `tuning` may not override them. */
 const PLATFORM_KEYS: Readonly<Record<AppService, readonly string[]>> = {
   api: [
     "CONVEX_URL",

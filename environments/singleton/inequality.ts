@@ -3,7 +3,7 @@ import { SESSION_TTL_MULTIPLE } from "../../contracts/singleton";
 import type { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 
-/** The environment sections that the inequalities refer to. */
+/** The environment sections that hold the timings of the worker lease and of Nomad's heartbeats. */
 export type SingletonTimes = Pick<Environment, "lease" | "nomad">;
 
 export interface Inequality {

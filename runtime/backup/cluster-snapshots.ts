@@ -26,7 +26,7 @@ export interface SnapshotSource {
   /** Product name for messages, such as "Nomad". */
   title: string;
   permitted: boolean;
-  /** The environment's reason for not permitting the snapshot. */
+  /** Why the environment does not permit a snapshot of this cluster. */
   reason?: string;
   url?: string;
   socketPath?: string;

@@ -67,8 +67,9 @@ export class EventBatcher {
   /** Local arrival times of the most recent events, oldest first. */
   readonly #arrivals: number[] = [];
   /**
-   * Minimum of `publish time of the last event - arrival time of the first` over every window of
-   * MIN_EVENT_QUEUE_CAPACITY consecutive events. Includes the offset between the data node's clock and the local clock.
+   * Detects an overflow of MinIO's event queue. Over every window of MIN_EVENT_QUEUE_CAPACITY consecutive events, the
+   * minimum of `publish time of the last event - arrival time of the first`. Includes the offset between the data
+   * node's clock and the local clock.
    */
   #minWindowGap = Infinity;
   /** Upper bound of `data node's clock - local clock` at the previous marker. */

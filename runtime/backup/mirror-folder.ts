@@ -14,7 +14,7 @@ const CONCURRENCY = 8;
 export class MirrorFolder {
   private readonly objects: string;
   private readonly incoming: string;
-  /** Total size of the downloads in progress, in bytes. */
+  /** Total size of the object downloads in progress, in bytes. */
   #pendingBytes = 0;
   /**
    * Whether the folders need an fsync. Initially true, because an earlier process may have crashed before its fsync.

@@ -26,7 +26,10 @@ const MAX_RETRY_DELAY_MS = 30_000;
 export class ObjectMirror {
   /** The error that currently prevents objects from being mirrored, if any. */
   problem: string | undefined = undefined;
-  /** Number of bucket listings since `objects-until` last advanced. Determines the retry backoff. */
+  /**
+   * Number of bucket listings since the mirror last made progress (advanced `objects-until`). Determines the retry
+   * backoff.
+   */
   #listings = 0;
 
   constructor(

@@ -54,7 +54,8 @@ export function computeRunOutcome(
   const mismatch = repositoryMismatchMessage(run, expected[node], repository);
   const copied = copies ? (newestRecoveryPoint(parseSnapshotTable(run.read("copied"))) ?? before.copied) : undefined;
   if (!summary?.snapshot_id) {
-    // A run whose base backup failed may still have stored a stream snapshot and copied it to S3.
+    // A backup run whose base backup failed may still have stored a restic snapshot of the backup stream, and copied it
+    // to S3.
     const failure = failureReason(run);
     const recoveryPoint = mismatch
       ? before.recoveryPoint
@@ -65,7 +66,8 @@ export function computeRunOutcome(
       warning: undefined,
     };
   }
-  // Keep the previous repository id in the status, so that the next run is also compared with it.
+  // On a mismatch, keep the expected restic repository id in the status, so that the next backup run is also compared
+  // with it.
   if (mismatch)
     return {
       items: { ...before, repository: before.repository ?? "unknown", lastFailure: at, failure: mismatch },

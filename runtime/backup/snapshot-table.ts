@@ -53,7 +53,9 @@ export function newestRecoveryPoint(snapshots: readonly SnapshotRow[]): string |
   ]);
 }
 
-/** Returns the start of a stream's most recent gap-free range of recovery points. */
+/**
+ * Returns the earliest time from which a backup stream can be restored without a gap up to its newest recovery point.
+ */
 export function recoverableFrom(snapshots: readonly SnapshotRow[], stream: string): string | undefined {
   const [newest, ...older] = recoverableRanges(snapshots)
     .filter((range) => range.stream === stream)

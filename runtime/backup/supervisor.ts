@@ -19,7 +19,10 @@ export const REPORT_INTERVAL_MS = 10_000;
 const NOMAD_TIMEOUT_MS = 5_000;
 /** Age above which the recovery point counts as stalled. A healthy stream's is a few seconds old. */
 const STALL_THRESHOLD_MS = 10_000;
-/** Initial delay between a forced run that produced no base backup and the next forced run. Doubles each time. */
+/**
+ * Initial delay before the backup job is forced to run again, after a forced run produced no base backup. Doubles each
+ * time.
+ */
 const FIRST_BACKOFF_MS = 60_000;
 /** Maximum delay between forced backup runs. Within this time, the job's own schedule has also started a run. */
 const MAX_BACKOFF_MS = 1_800_000;

@@ -46,7 +46,7 @@ const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning
 const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
 const DISCORD_SUPPRESS_EMBEDS = 4;
 const MAX_REASON_BYTES = 200;
-/** Shorter URL parts, such as "api", are ordinary words and are not redacted. */
+/** Minimum length of a URL part to redact from errors. Shorter parts, such as "api", are ordinary words. */
 const MIN_SECRET_LENGTH = 4;
 
 /** The destination responded, but did not accept the request. */

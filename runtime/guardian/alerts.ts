@@ -17,7 +17,10 @@ export type AlertSettings = DestinationSettings & { deadManIntervalMs: number };
 const MAX_QUEUED_ALERTS = 200;
 /** HTTP statuses that indicate an invalid request body, so a retry cannot succeed. */
 const INVALID_CONTENT_STATUSES = [400, 413, 422];
-/** After this many rejections with any other status, the alert's content is also presumed invalid. */
+/**
+ * Number of rejections, with a status outside INVALID_CONTENT_STATUSES, after which an alert's content is presumed
+ * invalid too.
+ */
 const MAX_REJECTIONS = 3;
 const RATE_LIMITED_STATUS = 429;
 
@@ -102,7 +105,8 @@ export class HeartbeatSender {
   }
 
   /**
-   * Sends a heartbeat if one is due. Called after each round, so heartbeats stop if the guardian hangs.
+   * Sends a heartbeat to the dead man's switch if one is due. Called after each round of the guardian's main loop, so
+   * heartbeats stop if that loop hangs.
    * @param obstacle Reason to withhold the heartbeat, if the guardian cannot confirm the platform's health.
    */
   async sendIfDue(obstacle: string | undefined): Promise<void> {

@@ -1,4 +1,7 @@
-/** Decides whether a failing trigger calls for a rollback, and performs it in `act` mode. */
+/**
+ * Decides whether a failing rollback trigger requires rolling back the cutover, and does so if the guardian is in `act`
+ * mode.
+ */
 import { describeError } from "./http";
 import type { Notify } from "./incident";
 import type { Ledger } from "./ledger";
@@ -18,7 +21,7 @@ export interface SwitchValues {
 
 export class AutoRollback {
   private readonly settings: GuardianConfig;
-  /** Why the last rollback was withheld. */
+  /** Why the guardian last refrained from a required rollback. */
   private withheldReason: string | undefined;
   moves = 0;
 
@@ -80,7 +83,8 @@ export class AutoRollback {
   }
 
   /**
-   * Logs, records and alerts on one switch change immediately, because the second change may have to wait for Consul.
+   * Logs, records and alerts on the change of one cutover switch (worker owner or traffic) immediately, because
+   * changing the other may have to wait for Consul.
    */
   private reportMove({ key, from, to }: { key: string; from: string; to: string }, because: string): void {
     this.moves += 1;

@@ -23,11 +23,11 @@ export interface StreamSettings {
 
 export class BackupStreamMonitor {
   private readonly nomad: NomadJobsClient;
-  /** The most recently read report. */
+  /** The backup stream's status report, as last read from its Nomad variable. */
   private report: Record<string, string> = {};
   /**
-   * Earliest time from which missing reports count, so that the job gets the full time limit to recover after an
-   * outage.
+   * Earliest time from which missing status reports count toward an alert, so that the backup stream job gets the full
+   * time limit to recover after an outage.
    */
   private silenceCountsFrom: number;
   private alertedAt: number | undefined;

@@ -1,6 +1,6 @@
 /**
- * Tracks the claims of the operator's running and unfinished commands, which restrict the guardian's actions
- * (docs/reference/claims.md).
+ * Tracks the claims (cluster-wide locks) of the operator's running and unfinished commands, which restrict the
+ * guardian's actions (docs/reference/claims.md).
  */
 import { tryParseJson } from "./http";
 
@@ -34,7 +34,7 @@ export class Claims {
    */
   update(value: string): void {
     const list = value === "" ? [] : tryParseJson<Claim[]>(value);
-    /** Format version 1 is a single line of text that describes a data move. */
+    /** In the first format version, the claims key holds a single line of text that describes a data move. */
     const claims: Claim[] = Array.isArray(list) ? list : [{ kind: "data-move", by: value, run: value, beat: null }];
     this.readAt = this.now();
     this.all = claims.map((claim) => ({
@@ -48,7 +48,10 @@ export class Claims {
     return this.all.filter(({ beat, renewedAt }) => beat !== null && this.now() - renewedAt < STALE_AFTER_MS);
   }
 
-  /** Returns whether a running step has deliberately stopped the worker, and is within its time limit. */
+  /**
+   * Returns whether a step of a running procedure has deliberately stopped the worker, and its planned downtime has not
+   * expired.
+   */
   isInDowntime(): boolean {
     return this.listLive().some(({ downtime }) => Date.parse(downtime?.until ?? "") > this.now());
   }

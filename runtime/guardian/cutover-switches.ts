@@ -11,7 +11,10 @@ import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
  */
 export const GUARDIAN_ROLLBACK_FLAGS = 0x47565242;
 
-/** Maximum check-and-set attempts while another client keeps changing a key. After that, the next round retries. */
+/**
+ * Maximum check-and-set attempts while another client keeps changing a Consul key. After that, the guardian's main loop
+ * retries in its next round.
+ */
 const MAX_CAS_ATTEMPTS = 3;
 const TIMEOUT_MS = 5_000;
 

@@ -13,11 +13,11 @@ export type KillSwitchHolder = "off" | "guardian" | "breaker" | "operator";
 
 export class DuplicateWorkerGuard {
   private readonly headers: Record<string, string>;
-  /** The last reported outcome of halting trading for the current pair of workers. */
+  /** The last reported outcome of halting trading since two workers were detected. */
   private halted: "no" | "failed" | "yes" = "no";
   /**
-   * State of the guardian's hold on the kill switch: `held` until an operator clears the switch, `due` while the switch
-   * must be set again, and `unknown` after startup, because a halt outlives the process.
+   * Whether the guardian is keeping the app's kill switch on: `held` until an operator clears the switch, `due` while
+   * the switch must be set again, and `unknown` after startup, because an earlier guardian may have set it.
    */
   private hold: "unknown" | "none" | "held" | "due" = "unknown";
   private busy = false;
@@ -43,7 +43,7 @@ export class DuplicateWorkerGuard {
       // worker.
       if (duplicates.verdict === "fail" && duplicates.value !== null)
         return await this.haltAndAlert(duplicates.reason, owner);
-      // Errors are ignored: `hold` is kept for the next round, and an API outage has its own alert.
+      // Ignore errors: the next check tries to maintain the halt again, and an API outage has its own alert.
       await this.maintainHalt(owner).catch(() => undefined);
       if (duplicates.verdict !== "pass" || this.halted === "no") return;
       this.halted = "no";
@@ -92,7 +92,7 @@ export class DuplicateWorkerGuard {
    * halt.
    */
   private async maintainHalt(owner: string): Promise<void> {
-    // Reading the configuration creates one if there is none, which must not happen before the data has moved.
+    // Reading the app's agent configuration creates one if there is none, which must not happen before the data move.
     if (this.hold === "none" || (this.hold === "unknown" && owner !== "nomad")) return;
     const holder = await this.readSwitch();
     if (this.hold === "unknown") this.hold = holder === "guardian" ? "held" : "none";

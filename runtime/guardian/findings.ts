@@ -15,7 +15,10 @@ export interface Finding {
   explained?: boolean;
 }
 
-/** The signs of life that the worker must show (a held lease, fresh data), and how long no data has arrived. */
+/**
+ * The activity expected of the worker (holding the lease, delivering fresh market data), and the time since market data
+ * last arrived.
+ */
 export interface WorkerExpectation {
   lease: boolean;
   data: boolean;
@@ -83,8 +86,8 @@ export function blocksMarketData({ id }: Finding): boolean {
 }
 
 /**
- * Returns a verdict on whether Nomad's worker holds the lease and delivers fresh market data. The cutover's watch
- * requires this evidence.
+ * Returns a verdict on whether Nomad's worker holds the lease and delivers fresh market data. The watch period after
+ * the cutover requires this evidence.
  */
 export function judgeTrading(
   { errors, owner, fresh }: Observation,

@@ -63,7 +63,9 @@ export interface GuardianConfig {
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
   spread: RebalanceSettings;
-  /** Interval between rounds. */
+  /**
+   * Interval between rounds of the main loop, each of which probes the services and evaluates the rollback triggers.
+   */
   probeIntervalMs: number;
   /** Interval between reads of the ingestion runs and the retry queue. */
   readIntervalMs: number;
@@ -115,7 +117,7 @@ export class Guardian {
   };
   private readonly judgements: Partial<Record<TriggerName, TriggerResult>> = {};
   private lastSwitches: SwitchValues | undefined;
-  /** Whether Consul responded in the current round. */
+  /** Whether Consul responded in the current round of the main loop. */
   private isConsulReachable = false;
   private rounds = 0;
   private readonly startedAt: number;
@@ -276,7 +278,8 @@ export class Guardian {
     ]);
     this.outages.evaluate();
     await Promise.all([this.alerts.backlog.flush(), this.ledger.backlog.flush()]);
-    // After a redeploy, waiting for the next round could trip the dead man's switch.
+    // Send a new guardian's first heartbeat now: after a redeploy, waiting for the main loop's next round could trip
+    // the dead man's switch.
     if (this.heartbeat.sent === 0 && this.rounds > 0) await this.signalHeartbeat();
   }
 
@@ -292,7 +295,10 @@ export class Guardian {
     };
   }
 
-  /** Reads the switches from Consul. While Consul is unreachable, keeps the last values, as the gateway does. */
+  /**
+   * Reads the cutover switches (worker owner and traffic) from Consul. While Consul is unreachable, keeps the last
+   * values, as the gateway does.
+   */
   private async readSwitches(): Promise<void> {
     try {
       this.lastSwitches = await this.switches.read();
@@ -378,11 +384,12 @@ export class Guardian {
     // alerted.
     if (previous === undefined && verdict !== "fail")
       return void (this.reported[name] = verdict === "pass" ? verdict : undefined);
-    // Nomad's services are not sampled while users are on legacy.
+    // An inconclusive error ratio is expected while traffic goes to legacy, because Nomad's services are then not
+    // sampled.
     if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.lastSwitches?.traffic.value === "legacy")
       return;
-    // Suppress verdicts that an outage explains, because the outage has its own page. A failure is still reported if a
-    // rollback can help.
+    // Do not alert on a trigger verdict that an outage explains, because the outage has its own page. A failing trigger
+    // is still reported if a rollback can help.
     const advice =
       this.lastSwitches?.owner.value === "nomad" && this.requiresRollback(name) ? this.rollback.formatAdvice() : "";
     const explained = this.outages.explainsErrors() || (verdict === "fail" && !this.requiresRollback(name));

@@ -1,6 +1,6 @@
 /**
- * Groups findings into one incident. Pages when the incident begins or gains a finding, and sends one alert when it
- * resolves.
+ * Groups outage findings (causes and symptoms) into one incident. Pages when the incident begins or gains a finding,
+ * and sends one alert when it resolves.
  */
 import type { Finding } from "./findings";
 

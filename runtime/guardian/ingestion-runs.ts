@@ -23,8 +23,8 @@ export interface RetryQueueItem {
 }
 
 /**
- * Error summary of runs that a data import found in progress and closed (scripts/data/convex/runs.ts). They are not
- * write failures.
+ * Error summary that a data import sets on the unfinished ingestion runs that it closes (scripts/data/convex/runs.ts).
+ * Such runs do not count as write failures.
  */
 const CLOSED_BY_IMPORT_SUMMARY = "closed by data import";
 

@@ -19,13 +19,13 @@ const JITTER_FRACTION = 0.1;
  */
 const MAX_JITTER_MS = 20_000;
 /**
- * Longest span, in intervals, of four passes that indicate two workers. One worker's passes span at least 2, however
- * they are delayed; two workers' passes span as little as 1.5 or less.
+ * Longest time, in monitor intervals, that four consecutive monitor passes may span to indicate two workers. One
+ * worker's four passes span at least 2 intervals, however they are delayed; two workers' span 1.5 or less.
  */
 const MAX_SPAN_INTERVALS = 1.75;
 /**
- * Minimum time, in intervals, to keep interleaved passes. Two workers repeat the pattern every interval, so the
- * evidence must last longer than that.
+ * Minimum time, in monitor intervals, for which interleaved monitor passes count as evidence of two workers. Two
+ * workers repeat the pattern once per interval, so the evidence must last longer than that.
  */
 const MIN_RETENTION_INTERVALS = 1.25;
 
@@ -38,9 +38,11 @@ export interface DataSourceStatus {
 
 export class MonitorPassTracker {
   private previous: DataSourceStatus | undefined;
-  /** Timestamps of the last four passes, according to the clock of the worker that ran each. */
+  /**
+   * Timestamps of the data source monitor's last four passes, each according to the clock of the worker that ran it.
+   */
   private recent: number[] = [];
-  /** Maps the timestamp of each interleaved pass to the time when it was last detected. */
+  /** Maps the timestamp of each monitor pass that indicates a second worker to the time when that was last detected. */
   private readonly interleaved = new Map<number, number>();
 
   /** @param intervalMs Interval of the worker's data source monitor. */
@@ -69,7 +71,10 @@ export class MonitorPassTracker {
     if (isInterleaved(this.recent, this.intervalMs)) for (const pass of this.recent) this.interleaved.set(pass, now);
   }
 
-  /** Returns the number of interleaved passes detected within the window, which is 0 for a single worker. */
+  /**
+   * Returns the number of monitor passes within the window that alternate between two workers. It is 0 for a single
+   * worker.
+   */
   countInterleaved(windowMs: number, now: number): number {
     const from = now - Math.max(windowMs, MIN_RETENTION_INTERVALS * this.intervalMs);
     for (const [pass, seenAt] of this.interleaved) if (seenAt <= from) this.interleaved.delete(pass);
@@ -77,7 +82,7 @@ export class MonitorPassTracker {
   }
 }
 
-/** Returns whether four passes alternate between two timers (A, B, A, B). */
+/** Returns whether four monitor passes alternate between two workers' timers (A, B, A, B). */
 function isInterleaved(passes: readonly number[], intervalMs: number): boolean {
   if (passes.length < 4) return false;
   const [a1, b1, a2, b2] = passes;

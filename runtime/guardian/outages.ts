@@ -33,11 +33,14 @@ export class OutageMonitor {
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
   private readonly outage: Incident;
-  /** The kill switch has a separate incident, because the operator may leave it on for days. */
+  /**
+   * The incident for the app's kill switch. It is separate from the outage incident, because the operator may leave the
+   * switch on for days.
+   */
   private readonly halt: Incident;
   /**
-   * Signs of life to expect from the legacy worker. It may run without the lease, so only signs that it has already
-   * shown are expected.
+   * Whether the legacy worker is expected to hold the lease and to deliver market data. It may run without the lease,
+   * so each is expected only once it has been observed.
    */
   private legacy = { lease: false, data: false };
   findings: Finding[] = [];
@@ -80,16 +83,16 @@ export class OutageMonitor {
       ...expected,
       silentMs: now - Math.max(seen.dataChangedAt, this.dataExpectedSince),
     });
-    // Restart the silence timer, so that the worker gets the full limit to reconnect. Silence that was already reported
-    // ends only when new data arrives.
+    // While market data is not expected or cannot arrive, keep restarting the no-data timer, so that the worker later
+    // gets the full time limit to reconnect. If missing data was already paged, only new data ends that page.
     if (
       (state.downtime || seen.owner !== "nomad" || this.findings.some(blocksMarketData)) &&
       !this.outage.open?.paged.includes("data")
     )
       this.dataExpectedSince = now;
     this.outage.update(this.findings, state);
-    // Announce a halt only after the previous guardian's last announcement has been read from Nomad, or that read has
-    // failed.
+    // Announce a trading halt only after the previous guardian's last announcement has been read from Nomad, or that
+    // read has failed, so that the alert is not sent twice.
     if (this.stored !== undefined || this.syncError) this.tradingHalt.announce();
     // A halt that the operator ordered has its own alert.
     const ordered = this.tradingHalt.halt !== undefined;

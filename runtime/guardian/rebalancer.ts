@@ -39,7 +39,10 @@ export class ReplicaRebalancer {
   private readonly log: ClockAndLogger["log"];
   /** Time since which a job's replicas have been on one node and movable, by job ID. */
   private readonly colocatedSince = new Map<string, number>();
-  /** Recent moves, by job ID. Kept separately from `colocatedSince`, which every pending replacement resets. */
+  /**
+   * Recent replica moves, by job ID. Kept separately from `colocatedSince`, which is reset whenever a replacement
+   * allocation is pending.
+   */
   private readonly attempts = new Map<string, { at: number; nodes: string }[]>();
   /** Number of replicas moved, by job ID. */
   private readonly moves: Map<string, number>;
@@ -71,8 +74,8 @@ export class ReplicaRebalancer {
       const now = this.now();
       const since = this.colocatedSince.get(id) ?? now;
       this.colocatedSince.set(id, since);
-      // Ignore moves from before a node was lost or drained. Those moves did not fail: the node change put the replicas
-      // on one node again.
+      // Do not count replica moves from before a node was lost or drained as failed attempts: it was the node change
+      // that put the replicas on one node again.
       const attempts = (this.attempts.get(id) ?? []).filter(
         (earlier) => earlier.nodes === nodes && now - earlier.at < longestPauseMs,
       );

@@ -178,8 +178,8 @@ export class TriggerSampler {
       rows.push(...data);
       if (data.length < PAGE_SIZE || data.some((run) => Date.parse(run.started_at) < from)) return { rows };
     }
-    // The page limit was reached. Runs that started before the window are optional, but the window itself must be fully
-    // covered.
+    // The page limit was reached. The result is still usable if the ingestion runs read so far reach back to the start
+    // of the trigger's window.
     const coversWindow = rows.some((run) => Date.parse(run.started_at) <= from + this.settings.runTimeoutMs);
     return coversWindow
       ? { rows }

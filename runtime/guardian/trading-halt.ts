@@ -69,11 +69,12 @@ export class TradingHaltEnforcer {
     const problems: string[] = [];
     const note = (error: unknown) => void problems.push(describeError(error));
     try {
-      // A resume writes Consul first and the kill switch second. Reading in the opposite order ensures that a resume is
-      // never undone.
+      // Read the kill switch before Consul. A resume writes them in the opposite order, so the guardian never sees a
+      // cleared switch with an outdated halt record, and never undoes a resume.
       const killSwitch = await this.readKillSwitch().catch(note);
       const index = await this.readRecord().catch(note);
-      // A halt that has not reached Consul yet is remembered while the API is down.
+      // While the API is down and the kill switch cannot be read, keep the last known halt, which may not be recorded
+      // in Consul yet.
       const remembered = this.halt && formatSwitchReason(this.halt);
       const halt = (this.halt = findActiveHalt(this.record, [killSwitch?.reason, remembered]));
       if (!halt) return;
@@ -90,7 +91,8 @@ export class TradingHaltEnforcer {
   /** Sends one alert for each halt, and one for its resume. */
   announce(): void {
     const { record } = this;
-    // Fall back to the record, because a halt may have been ordered and resumed between two checks.
+    // Without an active halt, use the halt record from Consul, because a halt may have been ordered and resumed between
+    // two checks.
     const halt = this.halt ?? record;
     if (!halt) return;
     const facts = { since: halt.since, reason: halt.reason };

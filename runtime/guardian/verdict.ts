@@ -1,6 +1,7 @@
 /**
- * Pure functions that derive a trigger's verdict from its samples. No traffic is not success: too few samples are
- * inconclusive, samples without data yield the trigger's `missingData` verdict, and only samples with data can pass.
+ * Pure functions that derive a rollback trigger's verdict from its samples. A lack of traffic never passes: too few
+ * samples are inconclusive, samples without data yield the trigger's `missingData` verdict, and only samples with data
+ * can pass.
  */
 
 export type Verdict = "pass" | "fail" | "inconclusive";
@@ -11,7 +12,7 @@ export type Verdict = "pass" | "fail" | "inconclusive";
  */
 export interface Trigger {
   windowMs: number;
-  /** An error ratio for probe samples, or a count for count samples. */
+  /** The value above which the trigger fails: an error ratio for probe samples, or a number for count samples. */
   threshold: number;
   minimumSamples: number;
   missingData: "fail" | "inconclusive";

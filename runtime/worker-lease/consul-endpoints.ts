@@ -11,8 +11,8 @@ import { sendRequest, type HttpResponse } from "./http";
  */
 const HEDGE_DELAY_MS = 400;
 /**
- * Time for which a failed endpoint is tried after the others. A stalled agent then costs one hedge delay per period
- * instead of one per request.
+ * Time for which a failed Consul endpoint is tried after the others. A stalled agent then delays one request per period
+ * by HEDGE_DELAY_MS, instead of every request.
  */
 const FAILURE_PENALTY_MS = 10_000;
 

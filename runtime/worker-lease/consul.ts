@@ -11,7 +11,7 @@ export type LeaseRequest = Exclude<Effect, { type: "start" | "signal" | "kill" |
 
 type WithoutTime<E> = E extends unknown ? Omit<E, "at"> : never;
 
-/** A protocol event before the loop adds its timestamp. */
+/** An event of the lease protocol, before the lease loop adds its timestamp. */
 export type Outcome = WithoutTime<Event>;
 
 export interface LeaseSnapshot {
@@ -106,7 +106,8 @@ export class ConsulLeaseClient {
 
       case "create-session": {
         const { node, timing } = this.settings;
-        // No node checks: with the default check, gossip invalidates the session of a node that is only partitioned.
+        // Create the session without node health checks: with Consul's default check, gossip would invalidate the
+        // session of a node that is only partitioned.
         const session = {
           Name: lease,
           Node: node,

@@ -52,7 +52,10 @@ function findContainerProblem(): string | undefined {
 }
 
 export function containerContainment(log: Log): Containment {
-  /** The container is checked only once, because the worker's processes would fail a later check. */
+  /**
+   * Cached result of checking that the container has no other processes. The check runs only once, because the worker's
+   * own processes would fail it later.
+   */
   let cachedCheck: { problem: string | undefined } | undefined;
   let started: SpawnedProcess | undefined;
 
@@ -66,7 +69,7 @@ export function containerContainment(log: Log): Containment {
       `${unkillable} belongs to another user and cannot be killed: exiting, so that the kernel terminates the container`,
     );
     process.kill(process.pid, "SIGKILL");
-    // A PID 1 is immune to a SIGKILL from inside its own namespace.
+    // Fallback for when this program is PID 1, which is immune to a SIGKILL from inside its own namespace.
     process.exit(137);
   };
 
@@ -82,7 +85,8 @@ export function containerContainment(log: Log): Containment {
       started?.child.kill(name);
     },
     async killAll() {
-      // Required for safety: before a start, the namespace has not been verified as exclusively ours.
+      // Kill nothing before the worker's first start: until then, the PID namespace is not verified to be free of
+      // unrelated processes.
       if (!started) return;
       const began = performance.now();
       for (let warned = false; ; await sleep(POLL_INTERVAL_MS)) {

@@ -31,7 +31,7 @@ import type { Log } from "./log";
 const POLL_INTERVAL_MS = 5;
 /** Time after a kill at which surviving processes are logged. */
 const SLOW_KILL_WARNING_MS = 500;
-/** Exit code of the gate shell if it was never allowed to start the worker. */
+/** Exit code of the namespace's shell if it never received the go-ahead to start the worker. */
 const EXIT_GATE_NOT_OPENED = 125;
 const GATE_OPEN_WORD = "go";
 /**
@@ -85,7 +85,7 @@ class NamespacedWorker {
   private unshareExited = false;
   /** Whether every process in the namespace is confirmed dead. */
   dead = false;
-  /** The namespace's PID 1. Set when the gate opens. */
+  /** The PID namespace's init process (PID 1). Set when it is allowed to start the worker. */
   #init: ProcessInfo | undefined;
   #namespace: string | undefined;
   #command: ProcessInfo | undefined;
@@ -201,7 +201,10 @@ class NamespacedWorker {
     }
   }
 
-  /** Returns the namespace's live processes, or none before the gate opens, when only the idle shell exists. */
+  /**
+   * Returns the PID namespace's live processes. Returns none until the worker is allowed to start, because only the
+   * waiting shell exists.
+   */
   #listSurvivors() {
     return this.#namespace === undefined
       ? []

@@ -37,10 +37,14 @@ const CANNOT_CONNECT_NOW = "C57P03\0";
 /** The app's maximum page size for listing ingestion runs. */
 const RUNS_PAGE_SIZE = 250;
 /**
- * A run that starts further in the future than this is not the new worker's, but that of a worker with a wrong clock.
+ * Clock skew tolerance. An ingestion run whose start time is further in the future is attributed to a previous worker
+ * with a wrong clock, not to the new worker.
  */
 const MAX_CLOCK_SKEW_MS = 300_000;
-/** Status given to closed runs. With "failed", the app would send no requests to the exchange for five minutes. */
+/**
+ * Status given to the ingestion runs of a dead worker. With "failed", the app would send no requests to the exchange
+ * for five minutes.
+ */
 const CLOSED_RUN_STATUS = "abandoned";
 const CLOSED_RUN_SUMMARY = "ended by the worker's lease: its worker is gone";
 
@@ -72,11 +76,15 @@ export function withDataStoreChecks(
           `ingestion runs of ${whose} could not be closed: ${describeError(error)}. They may block ingestion for 30 minutes. Fix: gvfx data close-runs --on nomad`,
         ),
     );
-  /** Whether open runs may be our worker's. A release also follows a refused acquisition, while another worker runs. */
+  /**
+   * Whether this program acquired the lease, so that unfinished ingestion runs may be its worker's. A release alone
+   * does not show that: one also follows a refused acquisition, while another worker runs.
+   */
   let heldLease = false;
   return {
     async perform(effect) {
-      // Our worker is already dead, and no other worker can start before the release.
+      // Closing all unfinished ingestion runs is safe here: this program's worker is dead, and no other can start
+      // before the lease is released.
       if (effect.type === "release" && heldLease) {
         heldLease = false;
         await Promise.race([closeRuns("this worker"), new Promise((resolve) => setTimeout(resolve, STORE_TIMEOUT_MS))]);

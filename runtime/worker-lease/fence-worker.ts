@@ -46,15 +46,16 @@ interface BunFfi {
  */
 export async function armFence(program: string, descriptor: string) {
   const fd = Number(descriptor);
-  // Some Bun versions pass the variable on to the worker's children, which need no fence: the lease program kills them.
-  // If the worker itself lacks the socket, it is killed, because its fence never reports that it is armed.
+  // Without the deadline socket, do nothing. Some Bun versions pass the fence's environment variable on to the worker's
+  // children, which need no fence: the lease program kills them. If the worker itself lacks the socket, it is killed,
+  // because its fence never reports that it is armed.
   if (!isSocket(fd)) return;
   delete process.env[FENCE_VARIABLE];
   const options = (process.env.BUN_OPTIONS ?? "").replace(bunPreloadOption(program), "").trim();
   if (options) process.env.BUN_OPTIONS = options;
   else delete process.env.BUN_OPTIONS;
-  // The thread's entry code is inline, because the worker's own threads also load this file and must not read
-  // deadlines.
+  // Start the fence's thread with inline code that calls `watchDeadlines`. Loading this file must not call it, because
+  // the worker's own threads also load the file.
   const thread = new Worker(`import(${JSON.stringify(program)}).then(({ watchDeadlines }) => watchDeadlines(${fd}))`, {
     eval: true,
   });

@@ -97,8 +97,8 @@ export class LeaseLoop {
   private scheduleTick() {
     clearTimeout(this.timer);
     if (this.broken || this.state.phase === "done") return;
-    // Without a session, sleep until the next poll, which avoids nine of ten wake-ups. Sleep for at most a second, or
-    // the health check could consider the loop stalled.
+    // Without a Consul session there is no deadline to check, so sleep until the next poll of the lease, which avoids
+    // nine of ten wake-ups. Sleep for at most a second, or the health check could consider the loop stalled.
     const waitMs =
       this.state.session === null ? Math.min(Math.max(this.state.dueAt - this.now(), TICK_MS), 1_000) : TICK_MS;
     this.timer = setTimeout(() => this.run(), waitMs);
@@ -130,7 +130,7 @@ export class LeaseLoop {
     this.tickedAt = at;
     if (outcome.type in this.counts) this.counts[outcome.type as keyof LeaseLoop["counts"]] += 1;
     if (state.session !== null && before.session === null) this.scheduleTick();
-    // In standby, a new reason for waiting is logged, too.
+    // Log each phase change, and in standby also each new reason for waiting.
     if (state.phase !== before.phase || (state.phase === "standby" && state.reason !== before.reason))
       this.logPhase(before, at);
     if (state.renewedAt > before.renewedAt && this.child) this.fence?.renew(this.deadline);

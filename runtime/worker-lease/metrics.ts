@@ -16,7 +16,10 @@ const PHASES: readonly Phase[] = [
   "destroying",
   "done",
 ];
-/** Well below Prometheus's default scrape timeout of 10 s. The worker serves its metrics from memory. */
+/**
+ * Timeout for fetching the worker's metrics, which it serves from memory. Well below Prometheus's default scrape
+ * timeout of 10 s.
+ */
 export const WORKER_METRICS_TIMEOUT_MS = 1_000;
 
 export interface MetricsSnapshot {

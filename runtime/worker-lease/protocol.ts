@@ -155,7 +155,8 @@ export function step(settings: Settings, before: State, event: Event): { state: 
   const isOwnSession = "session" in event && event.session === state.session;
   const holding = state.phase === "active" || state.phase === "draining";
   /**
-   * Renewals continue during a kill, so that while Consul is reachable, the next holder gets the lock only afterwards.
+   * Whether the session is being renewed. Renewals continue while the worker is being killed, so that, if Consul is
+   * reachable, the next lease holder gets the lock only after the kill.
    */
   const renewing = holding || state.phase === "killing";
 
@@ -206,7 +207,8 @@ export function step(settings: Settings, before: State, event: Event): { state: 
         enterPhase("active", null, { type: "start" });
       }
       break;
-    // Both events end the session: a refusal may mean a lock-delay, and a lost response may have granted the lock.
+    // End the Consul session after a refused or a failed acquisition: a refusal may be due to a lock-delay, and a
+    // request whose response was lost may have acquired the lock.
     case "acquire-refused":
       if (state.phase === "acquiring" && isOwnSession)
         release(event.why ?? "the lease was refused: its owner has just changed, or its lock-delay has not expired");
@@ -222,7 +224,8 @@ export function step(settings: Settings, before: State, event: Event): { state: 
         drain(`the owner is ${event.owner ?? "not set"}`, "SIGTERM");
       break;
     case "renew-lost":
-      // Kill without a grace period: if a client deleted the key, no lock-delay holds back the next holder.
+      // Kill the worker without a grace period: if a client deleted the lease key, no lock-delay keeps the next holder
+      // from starting its worker.
       if (holding && isOwnSession) kill("the lease was lost");
       break;
     case "renew-failed":
@@ -233,8 +236,8 @@ export function step(settings: Settings, before: State, event: Event): { state: 
       if (holding) kill("the command cannot be started");
       break;
     case "child-exited":
-      // The program keeps running if the worker was stopped for an owner change or the deadline, or killed by the
-      // fence.
+      // Exit with the worker's exit code, unless the worker was stopped for an owner change or a missed renewal
+      // deadline, or killed by the fence. In those cases the lease program keeps running.
       if (
         state.exitCode === null
           ? holding && !state.signalled && !killedByFence(event.code)

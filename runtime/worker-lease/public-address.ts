@@ -15,8 +15,9 @@ const LOOKUP_TIMEOUT_MS = 2_000;
 const CHECK_INTERVAL_MS = 10_000;
 const RETRY_INTERVAL_MS = 500;
 /**
- * How long an unlisted address must persist before shutdown. This takes two matching lookups, because the second comes
- * just under a second after the first. Nomad retries the node five more times before it tries another.
+ * How long the public address must stay off the allowlist before the lease program shuts down. It amounts to two
+ * consecutive lookups, which are just under a second apart. Nomad then restarts the task on this node five more times
+ * before it tries another.
  */
 const MISMATCH_GRACE_MS = 600;
 /** Longest time that an unknown address delays the worker's start. Trading must not depend on the lookup services. */

@@ -155,8 +155,8 @@ const CHECKS: Readonly<Record<string, SettingCheck>> = {
 };
 
 /**
- * Time allowed from the kill deadline until all processes are confirmed dead: one 100 ms tick, plus slack for a busy
- * machine.
+ * Time allowed from the kill deadline until all worker processes are confirmed dead: one 100 ms tick of the lease loop,
+ * plus slack for a busy machine.
  */
 export const KILL_MARGIN_MS = 1_000;
 

@@ -12,7 +12,10 @@ export type HandlerResult = number | undefined | void | Promise<number | undefin
 export interface ActionOptions<Context> {
   /** Formats the message for an error that the handler throws. @default the error's message */
   readonly explain?: (error: unknown, context: Context) => string | Promise<string>;
-  /** Makes an interrupt abort the handler's signal. Without it the process ends at once, which suits short, read-only commands. */
+  /**
+   * If set, an interrupt (such as Ctrl-C) aborts the handler's AbortSignal. Otherwise it ends the process at once,
+   * which suits short, read-only commands.
+   */
   readonly interrupt?: {
     /** Returns a notice to print as soon as the interrupt arrives. */
     readonly notice?: (context: Context) => string;

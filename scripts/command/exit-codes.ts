@@ -16,7 +16,8 @@ export const EXIT = {
 
 export interface ExitCodes {
   /**
-   * Exit code after an unexpected error. Commands that were released with 1 keep it, because scripts rely on it.
+   * Exit code after an unexpected error. Commands that used 1 in an earlier release keep it, because scripts rely on
+   * it.
    * @default the parent command's, or 2
    */
   readonly onError?: number;

@@ -35,7 +35,8 @@ export function tolerateClosedOutput(): void {
       if (error.code !== "EPIPE" && error.code !== "EIO") throw error;
       process.emit("SIGINT");
     });
-  // At exit Node restores the terminal's settings, and aborts if the terminal was closed. It skips closed descriptors.
+  // At exit, Node restores the terminal's settings, and aborts if the terminal has hung up. Closing the terminal's file
+  // descriptors first makes Node skip them.
   const terminals = [0, 1, 2].filter((fd) => isatty(fd));
   process.once("exit", () => terminals.filter((fd) => !isatty(fd)).forEach((fd) => closeSync(fd)));
 }

@@ -1,4 +1,4 @@
-/** The kinds of claims, and which of them may overlap. */
+/** The kinds of claims (cluster-wide locks of commands), and which of them may be held at the same time. */
 
 interface ClaimRule {
   readonly label: string;
@@ -52,7 +52,8 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
     allowsSuspended: ["data-move", "restore", "cutover", "roll-back"],
   },
   drill: { label: "a drill" },
-  // Creating a kit only reads, but the Terraform states and the secrets must be consistent with each other.
+  // Creating a recovery kit changes nothing, but needs a claim so that the Terraform states and the secrets that it
+  // reads are consistent with each other.
   kit: {
     label: "the creation of a recovery kit",
     allows: ["backfill"],

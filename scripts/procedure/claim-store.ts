@@ -6,7 +6,7 @@ import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
 
 const claimSchema = z.object({
   kind: z.enum(Object.keys(CLAIM_RULES) as [ClaimKind, ...ClaimKind[]]),
-  /** Identifies the work. A command that resumes the work uses the same id. */
+  /** Identifies the claimed work, such as one data move. A command that resumes the work uses the same id. */
   id: z.string(),
   /** User and host that took the claim, for example "anna@laptop". */
   by: z.string(),
@@ -51,7 +51,8 @@ export async function updateClaims(
       if (next.length > 0 ? await kv.write(key, JSON.stringify(next), seen) : !seen || (await kv.remove(key, seen)))
         return true;
     } catch (error) {
-      // The write may have succeeded: the next read shows it.
+      // Retry after a failed write. It may have been applied despite the error, which the next read of the claims
+      // shows.
       if (++failures > MAX_WRITE_FAILURES) throw error;
     }
   }

@@ -30,7 +30,7 @@ export interface ClaimsOptions extends ClaimStore {
   readonly by: string;
   /** The gvfx invocation to use in messages, for example "GVFX_ENV=lab npm run gvfx --". */
   readonly gvfx: string;
-  /** Derives a claim for half-done work of an earlier release, which stored no claim for it. */
+  /** Infers the claim of a procedure that an earlier release left unfinished without storing a claim. */
   readonly readImplied?: () => Promise<Claim | undefined>;
   readonly say?: (line: string) => void;
   readonly clock?: { now(): Date; wait(ms: number): Promise<void> };
@@ -146,7 +146,7 @@ export class Claims {
       if (undecided.length === 0) {
         let previous: Claim | undefined;
         const taken = await updateClaims(this.options, (claims) => {
-          // Another client wrote between the two reads.
+          // Start over if another client has added a claim since the check for conflicts.
           if (claims.some((claim) => claim.id !== id && !found.some(({ run }) => run === claim.run))) return undefined;
           previous = claims.find((claim) => claim.id === id && claim.run !== own.run) ?? previous;
           const since = claims.find((claim) => claim.id === id)?.since ?? this.clock.now().toISOString();
@@ -162,7 +162,7 @@ export class Claims {
     }
   }
 
-  /** Removes the claim of work that was completed by something other than the process that held the claim. */
+  /** Removes a claim whose work was completed by other means than the process that held the claim. */
   async end(id: string): Promise<void> {
     await updateClaims(this.options, (claims) => claims.filter((claim) => claim.id !== id));
   }
@@ -211,7 +211,8 @@ export function listUnfinished(claims: readonly Claim[], gvfx: string, except: r
 }
 
 function resumeCommand({ kind, deployable }: Claim, gvfx: string): string {
-  // After a restore to another node, the registered jobs still name the lost one.
+  // After a restore to another node, the jobs registered in Nomad still name the lost node, so data-plane must be
+  // deployed first.
   const deploy = deployable?.includes("data-plane") ? `${gvfx} deploy data-plane --alone, then ` : "";
   return `${deploy}${gvfx} ${CLAIM_RULES[kind].resume}`;
 }

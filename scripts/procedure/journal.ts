@@ -1,4 +1,7 @@
-/** Records a procedure's steps by id. Each procedure adapts its own stored format. A write returns once it is stored. */
+/**
+ * Records the progress of a procedure's steps by step id. Each procedure implements it on top of its own storage
+ * format. A write returns only once it is stored.
+ */
 export interface StepJournal<Result> {
   /**
    * Returns whether the runner should skip a completed step. A step that began but did not finish runs again.

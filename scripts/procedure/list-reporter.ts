@@ -43,7 +43,8 @@ export async function createListReporter(steps: Steps): Promise<Reporter> {
 }
 
 function createGroup(tasks: ListrTask[], concurrent: boolean): ListrTask {
-  // After a branch fails, the others still run and report, so the list must stay open.
+  // After one parallel branch of steps fails, the others still run and report progress, so the task list must stay
+  // open.
   return { task: (_, task) => task.newListr(tasks, { concurrent, exitOnError: !concurrent }) };
 }
 

@@ -12,7 +12,7 @@ export interface HeldMutex {
 export type EndState =
   /** Nothing is half done, by this run or an earlier one. The claim is released. */
   | { readonly state: "done" }
-  /** The run changed nothing. A claim that it took over is restored. */
+  /** The procedure changed nothing. A claim that it took over from an earlier run is restored as suspended. */
   | { readonly state: "unchanged" }
   /** The claim is suspended, and blocks other procedures until this one is resumed or undone. */
   | ({ readonly state: "half-done" } & Pick<Claim, "deployable">);

@@ -27,7 +27,10 @@ export interface Procedure<Result = unknown> extends Locks {
 
 export interface RunOptions {
   readonly signal?: AbortSignal;
-  /** For a command without a signal: traps Ctrl-C while the steps run, and prints a notice with this function. */
+  /**
+   * For a command that passes no AbortSignal: makes the runner trap Ctrl-C while the steps run, and print a notice with
+   * this function.
+   */
   readonly trapInterrupt?: (notice: string) => void;
   /** Displays the steps' progress. @default the steps print their own output */
   readonly reporter?: Reporter;
@@ -113,8 +116,8 @@ async function runSteps<Result>(
   }
 
   /**
-   * Declares the next step's planned downtime on the claim. Consecutive downtimes have no gap; the first step without
-   * one ends the downtime.
+   * Records the next step's planned downtime in the procedure's claim. The downtimes of consecutive steps join without
+   * a gap; the first step without a downtime ends it.
    */
   async function declareDowntime(next: Downtime | undefined): Promise<void> {
     if (!next) await scope.claim?.endDowntime();

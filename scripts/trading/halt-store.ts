@@ -11,10 +11,13 @@ import type { Connection } from "../systems/connection";
 import { AccessDenied, ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
 
 const HEDGE_AFTER = Duration.ms(300);
-/** Long enough to cover a Consul leader election. */
+/** Timeout for updating the halt record. Long enough to cover a Consul leader election. */
 const UPDATE_TIMEOUT = Duration.seconds(20);
 const READ_TIMEOUT = Duration.seconds(8);
-/** A write can lose a check-and-set to the guardian, or fail during an election. */
+/**
+ * Number of attempts to write the halt record. A write can lose a check-and-set to the guardian, or fail during a
+ * Consul leader election.
+ */
 const UPDATE_ATTEMPTS = 3;
 
 export interface StoredHalt {

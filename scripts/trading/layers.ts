@@ -1,4 +1,7 @@
-/** Reads and sets each layer of a halt. A failure becomes part of the returned state. */
+/**
+ * Reads and sets the two layers of a trading halt: the gateways and the app's kill switch. A failure is returned as
+ * part of the state instead of thrown.
+ */
 import { Duration } from "../../contracts/units";
 import { errorMessage } from "../command/format";
 import { hedge } from "../command/hedge";
@@ -10,7 +13,7 @@ import type { GatewayState, KillSwitchState } from "./state";
 
 /** Delay before trying the next kill switch client. With five clients, the last one starts after two seconds. */
 const HEDGE_AFTER = Duration.ms(500);
-/** Longer than SSH takes to give up on a node that is down. */
+/** Timeout of a kill switch action. Longer than SSH takes to give up on a node that is down. */
 const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
 
 export const firstLine = (error: unknown): string => errorMessage(error).split("\n")[0];

@@ -1,4 +1,7 @@
-/** Halts, resumes and reads trading. Each returns what it observed afterwards, and is safe to repeat. */
+/**
+ * Halts and resumes trading, and reads its state. Each operation returns the state observed afterwards, and is safe to
+ * repeat.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../contracts/units";
 import { findActiveHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
@@ -90,7 +93,8 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
   let interruptedAfter: Duration | undefined;
   const draining = Promise.all(
     access.gateways.map(async (gateway) => {
-      // Without Consul a gateway cannot change, but it may be halted already.
+      // If the halt could not be written to Consul, do not wait for the gateway to change. Only read its state, because
+      // it may be halted already.
       if ("error" in (await storing)) return readGateway(access.store, gateway);
       const state = await drainGateway(access, gateway, options);
       if (state.state === "down") interruptedAfter = INTERRUPTED_AFTER;
@@ -110,18 +114,19 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
       if (first.state !== "on") return first;
       options.say(`The kill switch is on in the ${database.name} database.`);
       await draining;
-      // Without Consul, the switch's reason is the only record from which the guardian can complete the halt.
+      // If the halt could not be written to Consul, the kill switch's reason must encode it, because the guardian has
+      // no other record from which to complete the halt.
       const unrecorded = "error" in (await storing) && !parseSwitchReason(first.reason);
-      // Re-enable the switch on every poll. A configuration save that already passed a gateway can clear it, and an
-      // order can trip the circuit breaker.
+      // Turn the kill switch on again at every poll for orders in flight. A request to save the app's configuration
+      // that already passed a gateway can clear the switch, and an order can trip the app's circuit breaker.
       return awaitOrders(await enable(unrecorded), enable, options);
     }),
   );
 
   const consul = await storing;
   const enabled = states.find(({ state }) => state === "on");
-  // A slow Consul may reveal only now that legacy shares the database. Legacy's stopped API must then not count as a
-  // missing layer.
+  // A slow Consul response may reveal only now that legacy shares the platform's database, and so its kill switch.
+  // Legacy's stopped API must then not make the halt count as partial.
   const isShared = "dataMoved" in consul && consul.dataMoved;
   return buildTradingState(consul, await draining, isShared && enabled ? [enabled] : states);
 }

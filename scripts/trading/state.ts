@@ -66,7 +66,7 @@ export function judgeKillSwitches({ killSwitches }: TradingState): Verdict {
 
 export function judgeTrading(state: TradingState): Verdict {
   const verdict = combineVerdicts([judgeGateways(state), judgeKillSwitches(state)]);
-  // A recorded halt counts as partial until every layer enforces it.
+  // A recorded halt counts as partial until both the gateways and the kill switches enforce it.
   return state.halt && verdict !== "halted" ? "partial" : verdict;
 }
 

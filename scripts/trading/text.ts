@@ -1,4 +1,4 @@
-/** Formats the state of a halt. */
+/** Formats the state of a trading halt for the operator. */
 import { parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
 import { formatTable, pluralize } from "../command/format";
 import {
@@ -27,7 +27,7 @@ export function formatHeadline(state: TradingState): string {
   }[judgeTrading(state)];
 }
 
-/** Returns the names of the layers that were not confirmed to stop orders. */
+/** Returns the names of the halt layers (gateways, kill switch) that were not confirmed to stop orders. */
 export function listMissingLayers(state: TradingState): string[] {
   return [
     ...(judgeGateways(state) === "halted" ? [] : ["the gateway"]),

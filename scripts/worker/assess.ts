@@ -1,6 +1,6 @@
 /**
- * Determines which side may run the worker, which side runs it, and why if neither does. Pure functions that turn a
- * lease observation into a verdict and its explanation.
+ * Determines which side (legacy or Nomad) may run the worker, which side runs it, and why if neither does. Pure
+ * functions that turn a lease observation into a verdict and its explanation.
  */
 import { JOBS } from "../../contracts/services";
 import type { LeaseObservation, WorkerObservation } from "./read-lease";
@@ -104,8 +104,8 @@ function judgeUnleasedWorkers(
 }
 
 /**
- * Returns whether the lease was acquired under the current owner. The indexes prove it, because acquisition checks the
- * owner key in the same transaction.
+ * Returns whether the lease was acquired after the owner key last changed, and therefore by the current owner.
+ * Comparing the two keys' Consul indexes suffices, because acquisition checks the owner key in the same transaction.
  */
 export function isHeldUnderCurrentOwner({ owner, lease }: Pick<LeaseObservation, "owner" | "lease">): boolean {
   return owner !== undefined && lease.session !== undefined && lease.index > owner.index;
@@ -237,7 +237,7 @@ function judgeFreeLease(seen: LeaseObservation, commands: LeaseCommandHints): Le
     case undefined:
       return nobody("the lease is free, and no worker is allowed to acquire it", ...SIDES.map(give));
     case "legacy":
-      // Only the lease wrapper acquires the lease. A manually started worker ignores it.
+      // Only a worker that runs under the lease program acquires the lease. A manually started worker ignores it.
       return nobody(
         `the lease is free. ${describeStandbyWorkers(workers)} ${describeUnleasedCheck(seen)}`,
         `start the legacy worker: ${commands.startLegacy}`,

@@ -124,7 +124,8 @@ export async function handOverWorker(
   say(`found: may run: ${found.mayRun}; runs: ${found.runs}`);
   if (side === to && found.well) return { outcome: "already", status: found };
   if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
-  // If Nomad is already the owner, the earlier run that set it has passed this check.
+  // Require confirmation that legacy's worker is stopped only when the owner changes to Nomad. If Nomad is already the
+  // owner, the handover that made it so has passed this check.
   if (to === "nomad" && side !== to && !options.legacyWorkerStopped && !isHeldByLegacy(found))
     return { outcome: "refused", why: "legacy-unproven", found: owner.value, status: found };
   const locks = { claim: side === to ? undefined : options.claim };
@@ -146,7 +147,8 @@ async function performHandover(
   else {
     const workers = to === "nomad" ? await checkUnleasedWorkers(options) : [];
     if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
-    // Use the default timeout, not `options.timeout`, so that a longer wait does not delay the guardian's page.
+    // Limit the planned downtime to the default timeout, not `options.timeout`, so that a longer wait does not delay
+    // the guardian's outage page.
     await claim?.beginDowntime(`hand the worker over to ${to}`, HANDOVER_TIMEOUT);
     const changed = await changeOwner(sources, to, owner);
     if (changed !== true) return changed;
@@ -182,7 +184,7 @@ async function changeOwner(sources: LeaseSources, to: Side, owner: OwnerKey): Pr
   try {
     if (await sources.setOwner(to, owner.index)) return true;
   } catch (error) {
-    // The write may have succeeded despite the error. Reading the key below settles it.
+    // The write to the owner key may have succeeded despite the error. The key is read again below to find out.
     failure = error;
   }
   const { owner: found } = await sources.readKeys();
@@ -233,7 +235,8 @@ async function waitForHolder(
       if (keys.owner?.value !== to) return { outcome: "taken-back", from, found: keys.owner?.value };
       onKeys(keys);
       if (isHeldUnderCurrentOwner(keys)) heldAfterMs ??= now() - began;
-      // Assess any holder, not only a new one: a holder that never observed the previous owner has kept its lease.
+      // Assess the lease even if it was acquired before the owner key last changed. If the owner was switched away and
+      // back before the lease holder noticed, that holder still has the lease, and no new acquisition will follow.
       if (keys.lease.session !== undefined) {
         status = assessLease(await readLease(sources), commands);
         if (status.well)

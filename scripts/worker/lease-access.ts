@@ -1,4 +1,4 @@
-/** Connects the operator's machine to the worker lease. */
+/** Creates the clients with which the operator's machine reads and changes the worker lease. */
 import { z } from "zod";
 import { kvPaths } from "../../contracts/kv";
 import { quoted } from "../../contracts/shell";

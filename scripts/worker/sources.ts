@@ -1,6 +1,6 @@
 /**
- * The interface through which the lease commands read and change state. Consul and the workers implement it, and tests
- * use doubles.
+ * The interface through which the `gvfx lease` commands read and change the lease's state. It is implemented with
+ * requests to Consul and to the workers, and by test doubles.
  */
 import type { Side } from "../systems/sides";
 import type { RegisteredWorker } from "../systems/connection";
