@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { haproxyConfig } from "../../constructs/gateway/haproxy";
 import { GATEWAY_SCRIPT, LOOKS_BEFORE_RESTART } from "../../constructs/gateway/switches";
 import { environment } from "../jobs/worked-example";
+import { createWait } from "../wait";
 
 const here = spawnSync("haproxy", ["-v"]).status === 0 && spawnSync("bash", ["--version"]).status === 0;
 /** Like `describe`, but visibly skipped where the real program is missing. */
@@ -132,15 +133,7 @@ export async function text(url: string): Promise<string> {
   );
 }
 
-/** Repeats `ask` until it holds; fails after ten seconds. Returns how long it took, in milliseconds. */
-export async function until(ask: () => boolean | Promise<boolean>, what: string): Promise<number> {
-  const begun = performance.now();
-  while (performance.now() - begun < 10_000) {
-    if (await ask()) return performance.now() - begun;
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-  throw new Error(`not within ten seconds: ${what}`);
-}
+export const until = createWait({ ms: 10_000, everyMs: 20 });
 
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(

@@ -93,7 +93,9 @@ describeWithHaproxy("the real HAProxy", () => {
     const inFlight = call(`${gateway.api}/wait/200`, "POST", true);
     await until(() => open() === 1, "the call is a connection");
     await inFlight;
-    expect(await until(() => open() === 0, "the connection is closed")).toBeLessThan(200);
+    const answeredAt = performance.now();
+    await until(() => open() === 0, "the connection is closed");
+    expect(performance.now() - answeredAt).toBeLessThan(200);
   });
 
   test("a refused connection is tried elsewhere for any method, before health checks notice", async () => {

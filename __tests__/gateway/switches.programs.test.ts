@@ -127,12 +127,12 @@ describeWithHaproxy("the gateway as it runs", () => {
       ["legacy", legacy],
     ] as const) {
       gateway.writeSwitches(traffic, "open");
-      took.push(
-        await until(
-          async () => (await text(`${gateway.api}/answer`)) === `from ${backend.port}`,
-          `traffic is ${traffic}`,
-        ),
+      const writtenAt = performance.now();
+      await until(
+        async () => (await text(`${gateway.api}/answer`)) === `from ${backend.port}`,
+        `traffic is ${traffic}`,
       );
+      took.push(performance.now() - writtenAt);
       expect((await fetch(`${gateway.api}/answer`)).headers.get(SIDE_HEADER)).toBe(traffic);
     }
     expect(Math.max(...took)).toBeLessThan(SWITCH_SKEW.milliseconds);
@@ -141,12 +141,9 @@ describeWithHaproxy("the gateway as it runs", () => {
     gateway.writeSwitches("nomad", "open");
     await new Promise((resolve) => setTimeout(resolve, 1_200));
     process.kill(gateway.haproxyPid(), "SIGCONT");
-    expect(
-      await until(
-        async () => (await text(`${gateway.api}/answer`)) === `from ${nomad.port}`,
-        "the change is made good",
-      ),
-    ).toBeLessThan(SWITCH_SKEW.milliseconds);
+    const resumedAt = performance.now();
+    await until(async () => (await text(`${gateway.api}/answer`)) === `from ${nomad.port}`, "the change is made good");
+    expect(performance.now() - resumedAt).toBeLessThan(SWITCH_SKEW.milliseconds);
     // A value cannot inject a second command.
     gateway.writeSwitches("legacy;shutdown sessions server api_legacy/legacy", "open");
     await until(() => gateway.log.includes("is not one word"), "the refusal is said");

@@ -1,5 +1,5 @@
 /**
- * HTTP doubles of the guardian's dependencies: the API, the RL service, Consul KV, Nomad and the alert receiver. Each
+ * HTTP doubles of the guardian's dependencies: the API, the RL service, Nomad and the alert receiver. Each
  * double records the requests that it receives.
  */
 import { createServer, type IncomingMessage, type Server } from "node:http";
@@ -63,58 +63,6 @@ export async function double(
         server.closeAllConnections();
         server.close(() => resolve());
       }),
-  };
-}
-
-/** Double of Consul's KV store, with check-and-set. All keys share one modify index, as they do in Raft. */
-export class ConsulKv {
-  private index = 100;
-  private readonly keys = new Map<string, { value: string; index: number; flags: number }>();
-  leaseHeld = true;
-  /** Every accepted write, in order. */
-  readonly writes: string[] = [];
-  /** Called before each write is processed, so that a test can simulate a concurrent write by another client. */
-  beforeWrite: (key: string) => void = () => undefined;
-  /** Selects the requests that fail with status 500. If undefined, none fail. */
-  outage: ((request: Request) => boolean) | undefined;
-
-  constructor(initial: Readonly<Record<string, string>>) {
-    for (const [key, value] of Object.entries(initial)) this.set(key, value);
-  }
-
-  set(key: string, value: string, flags = 0): void {
-    this.keys.set(key, { value, flags, index: (this.index += 1) });
-  }
-
-  get(key: string): string | undefined {
-    return this.keys.get(key)?.value;
-  }
-
-  answer = (request: Request): Answer => {
-    const key = request.path.replace("/v1/kv/", "");
-    if (this.outage?.(request)) return { status: 500, body: "No cluster leader" };
-    if (key === KEYS.workerLease) return { status: 200, body: [this.leaseHeld ? { Session: "7d1f" } : {}] };
-    if (request.method === "GET") {
-      const entry = this.keys.get(key);
-      return entry
-        ? {
-            status: 200,
-            body: [
-              {
-                Key: key,
-                Value: Buffer.from(entry.value).toString("base64"),
-                ModifyIndex: entry.index,
-                Flags: entry.flags,
-              },
-            ],
-          }
-        : { status: 404 };
-    }
-    this.beforeWrite(key);
-    if (String(this.keys.get(key)?.index ?? 0) !== request.query.get("cas")) return { status: 200, body: "false" };
-    this.set(key, request.body, Number(request.query.get("flags") ?? 0));
-    this.writes.push(`${key}=${request.body}`);
-    return { status: 200, body: "true" };
   };
 }
 

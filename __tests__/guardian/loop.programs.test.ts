@@ -4,7 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
-import { Api, ConsulKv, double, KEYS, NomadSystemJob, NomadVariables, TOKENS, type Double } from "./doubles";
+import { Api, double, KEYS, NomadSystemJob, NomadVariables, TOKENS, type Double } from "./doubles";
+import { waitUntil } from "../wait";
+import { ConsulKvDouble } from "../consul/kv-double";
 
 const BUNDLE = bundleFile(join(__dirname, "..", ".."), "guardian");
 const RUNTIMES = [
@@ -41,7 +43,9 @@ class GuardianHarness {
   alertRequests: Double["requests"] = [];
   nomadRequests: Double["requests"] = [];
 
-  constructor(readonly kv: ConsulKv) {}
+  constructor(readonly kv: ConsulKvDouble) {
+    kv.set(KEYS.workerLease, "", "7d1f");
+  }
 
   async start(command: string, mode: "advise" | "act"): Promise<void> {
     const serve = async (answer: Parameters<typeof double>[0]) => {
@@ -132,19 +136,8 @@ class GuardianHarness {
   }
 
   /** Polls `seen` for up to 15 s, and returns its first truthy result. */
-  async waitFor<T>(
-    what: string,
-    seen: () => T | undefined | false | "" | Promise<T | undefined | false | "">,
-  ): Promise<T> {
-    for (
-      const deadline = Date.now() + 15_000;
-      Date.now() < deadline;
-      await new Promise((resolve) => setTimeout(resolve, 25))
-    ) {
-      const found = await seen();
-      if (found) return found;
-    }
-    throw new Error(`${what} was not seen within 15 s; the program printed:\n${this.output}`);
+  waitFor<T>(what: string, seen: () => T | Promise<T>) {
+    return waitUntil(seen, () => `${what}; the program printed:\n${this.output}`, { ms: 15_000, everyMs: 25 });
   }
 
   verdict(name: string, verdict: string): Promise<string> {
@@ -171,7 +164,7 @@ class GuardianHarness {
 }
 
 const createHarness = (owner: string, traffic: string) =>
-  new GuardianHarness(new ConsulKv({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic }));
+  new GuardianHarness(new ConsulKvDouble({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic }));
 let harness: GuardianHarness;
 afterEach(() => harness?.clear());
 

@@ -8,14 +8,15 @@ import { OutageMonitor } from "../../runtime/guardian/outages";
 import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
 import { environment } from "../jobs/worked-example";
-import { ConsulKv, double, KEYS, type Double } from "./doubles";
+import { double, KEYS, type Double } from "./doubles";
+import { ConsulKvDouble } from "../consul/kv-double";
 
 const SETTINGS = outageSettings(environment);
 const CLAIM = { kind: "cutover", by: "operator@laptop", run: "r" };
 
 let now: number;
 let server: Double;
-let kv: ConsulKv;
+let kv: ConsulKvDouble;
 let down: Set<string>;
 let dataAt: number;
 let stored: string | undefined;
@@ -53,7 +54,7 @@ async function advance(seconds: number, eachCheck = () => {}) {
     now += SETTINGS.checkIntervalMs;
     eachCheck();
     if (!down.has("worker") && !down.has("exchange")) dataAt = now;
-    kv.leaseHeld = !down.has("worker") && !down.has("lease");
+    kv.set(KEYS.workerLease, "", down.has("worker") || down.has("lease") ? undefined : "7d1f");
     await Promise.all([outages.observer.poll(), outages.syncIncidents(delivered), outages.tradingHalt.check()]);
     outages.evaluate();
   }
@@ -65,7 +66,8 @@ const ok = (body: unknown) => ({ status: 200, body });
 
 beforeEach(async () => {
   [now, down, stored, delivered, alerts, evidence] = [Date.UTC(2026, 0), new Set(), undefined, true, [], []];
-  kv = new ConsulKv({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
+  kv = new ConsulKvDouble({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
+  kv.set(KEYS.workerLease, "", "7d1f");
   kv.outage = () => down.has("consul");
   server = await double((request) => {
     const { path, method, body } = request;

@@ -1,12 +1,13 @@
 import { GUARDIAN_ROLLBACK_FLAGS, CutoverSwitches, type SwitchMove } from "../../runtime/guardian/cutover-switches";
-import { ConsulKv, double, KEYS, TOKENS, type Double } from "./doubles";
+import { double, KEYS, TOKENS, type Double } from "./doubles";
+import { ConsulKvDouble } from "../consul/kv-double";
 
 let consul: Double;
-let kv: ConsulKv;
+let kv: ConsulKvDouble;
 const moves: SwitchMove[] = [];
 
 async function start(owner: string, traffic: string): Promise<{ rollBack(): Promise<string> }> {
-  kv = new ConsulKv({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic });
+  kv = new ConsulKvDouble({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic });
   consul = await double(kv.answer);
   moves.length = 0;
   const switches = new CutoverSwitches({ address: consul.url, token: TOKENS.CONSUL_HTTP_TOKEN }, KEYS);

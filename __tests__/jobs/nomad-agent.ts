@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { waitUntil } from "../wait";
 
 async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
@@ -16,19 +16,9 @@ async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
-/** Repeats `read` until it returns something truthy without throwing. */
-export async function eventually<T>(what: string, read: () => T | Promise<T>): Promise<NonNullable<T>> {
-  let last: unknown;
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; await sleep(100)) {
-    try {
-      const value = await read();
-      if (value) return value;
-    } catch (error) {
-      last = error;
-    }
-  }
-  throw new Error(`timed out waiting for ${what}`, { cause: last });
-}
+/** Waits for a server or task that may refuse requests while it starts. */
+export const waitFor = <T>(what: string, read: () => T | Promise<T>) =>
+  waitUntil(read, what, { ms: 60_000, everyMs: 100, retryErrors: true });
 
 export class NomadAgent {
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-nomad-"));
@@ -62,9 +52,9 @@ client {
       stdio: "ignore",
       env: { PATH: process.env.PATH },
     });
-    await eventually("the ACL bootstrap", () => this.call("POST", "acl/bootstrap", { BootstrapSecret: this.token }));
+    await waitFor("the ACL bootstrap", () => this.call("POST", "acl/bootstrap", { BootstrapSecret: this.token }));
     await this.call("POST", "namespace", { Name: this.namespace });
-    await eventually("the keyring", () => this.call("PUT", "var/ready", { Items: { ready: "yes" } }));
+    await waitFor("the keyring", () => this.call("PUT", "var/ready", { Items: { ready: "yes" } }));
   }
 
   /** Stops the agent with an interrupt, on which a dev agent also stops its tasks. */

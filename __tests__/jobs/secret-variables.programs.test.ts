@@ -11,7 +11,7 @@ import { VariableWorkloads } from "../../constructs/secrets/variable-workloads";
 import { jobsWithSecrets, SECRETS, secretPathsFor, secretVariable } from "../../contracts/secrets";
 import { JOB_KEYS, JOBS } from "../../contracts/services";
 import { describeUnless } from "../systems/terraform/terraform";
-import { eventually, NomadAgent } from "./nomad-agent";
+import { NomadAgent, waitFor } from "./nomad-agent";
 import { pinned, withoutVault } from "./worked-example";
 
 const missing = spawnSync("nomad", ["version"], { stdio: "ignore" }).status === 0 ? undefined : "nomad is not on PATH";
@@ -50,7 +50,7 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
   const saved = (job: string, task: string, what: string): string =>
     readFileSync(join(nomad.folder, `${job}.${task}.${what}`), "utf8");
   const environmentOf = async (job: string, task: string): Promise<Record<string, string>> => {
-    const text = await eventually(`${job} ${task}`, () => saved(job, task, "env"));
+    const text = await waitFor(`${job} ${task}`, () => saved(job, task, "env"));
     return Object.fromEntries(text.split("\0").map((entry) => entry.split(/=(.*)/s, 2))) as Record<string, string>;
   };
   const standIn = (job: string, task: ApiTask): object => ({
@@ -162,7 +162,7 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
     const file = (name: string): string => readFileSync(join(saved(JOBS.backup, "restic", "dir").trim(), name), "utf8");
     expect([file("backup-key"), file("backup-key-before")]).toEqual([`${awkward("BACKUP_KEY")}\n`, "\n"]);
     await nomad.call("PUT", "var/secrets/ops/backup", { Items: { BACKUP_KEY: "new", BACKUP_KEY_BEFORE: "b\na" } });
-    await eventually("the new keys", () => file("backup-key") === "new\n" && file("backup-key-before") === "b\na\n");
+    await waitFor("the new keys", () => file("backup-key") === "new\n" && file("backup-key-before") === "b\na\n");
     expect(await nomad.call("GET", `allocation/${id}`)).toMatchObject({
       TaskStates: { restic: { State: "running", Restarts: 0 } },
     });
@@ -173,11 +173,9 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
       JSON.stringify(await nomad.call("GET", `job/${JOBS.postgres}/allocations`));
     await nomad.call("DELETE", "var/secrets/data/postgres");
     await register(JOBS.postgres, [{ ...readingTasks(JOBS.postgres)[0], Name: "incomplete" }]);
-    await eventually("the wait", async () =>
-      (await events()).includes("Missing: nomad.var.block(secrets/data/postgres@"),
-    );
+    await waitFor("the wait", async () => (await events()).includes("Missing: nomad.var.block(secrets/data/postgres@"));
     await nomad.call("PUT", "var/secrets/data/postgres", { Items: { PLACEHOLDER: "empty" } });
-    await eventually("the failure", async () => /no entry for key \W+POSTGRES_PASSWORD/.test(await events()));
+    await waitFor("the failure", async () => /no entry for key \W+POSTGRES_PASSWORD/.test(await events()));
     expect(() => saved(JOBS.postgres, "incomplete", "env")).toThrow(/ENOENT/);
   }, 150_000);
 });

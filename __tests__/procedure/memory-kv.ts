@@ -1,4 +1,4 @@
-/** One in-memory Consul key with check-and-set, and claims on it that use the test's clock. */
+/** An in-memory test double of one Consul key with check-and-set, and claims on it that use the test's clock. */
 import { Claims, type ClaimsOptions } from "../../scripts/procedure/claims";
 
 export class MemoryKv {

@@ -4,8 +4,9 @@ import { TRADING_STATE_PATH } from "../../contracts/trading";
 import type { Environment } from "../../environments/schema";
 import { parseHaltRecord } from "../../runtime/guardian/halt-record";
 import type { Connection } from "../../scripts/systems/connection";
-import { ConsulKv, double, KEYS, type Answer, type Double, type Request } from "../guardian/doubles";
+import { double, KEYS, type Answer, type Double, type Request } from "../guardian/doubles";
 import { environment } from "../jobs/worked-example";
+import { ConsulKvDouble } from "../consul/kv-double";
 
 export const API_TOKEN = "api-token";
 
@@ -34,7 +35,7 @@ export class AppDouble {
 }
 
 export class PlatformDouble {
-  readonly kv = new ConsulKv({ [`${KEYS.evidence}/data-move`]: "pass" });
+  readonly kv = new ConsulKvDouble({ [`${KEYS.evidence}/data-move`]: "pass" });
   readonly app = new AppDouble();
   /** Legacy's app. It is the same object as `app` once the data has moved. */
   legacy = this.app;

@@ -3,21 +3,14 @@
  * as in Consul 1.21.
  */
 import { startDouble, type Double, type DoubleAnswer, type SeenRequest } from "../health/doctor/doubles/server";
+import { ConsulKvDouble } from "../consul/kv-double";
 
 export const OWNER = "gvfx/worker-owner";
 export const LEASE = "gvfx/worker-lease";
 export const TOKEN = "planted-token-of-the-operator";
 export const ALLOCATION = "0f0e0d0c-1111-2222-3333-444444444444";
 
-interface Entry {
-  value: string;
-  created: number;
-  modified: number;
-  session?: string;
-}
-
-export class ConsulDouble {
-  readonly keys = new Map<string, Entry>();
+export class ConsulDouble extends ConsulKvDouble {
   readonly sessions = new Map<string, { Name: string; Node: string; TTL: string; LockDelay: number }>();
   readonly states: {
     phase: string;
@@ -38,12 +31,11 @@ export class ConsulDouble {
   failure: number | undefined;
   /** Called with each request before it is answered. */
   onRequest: (request: SeenRequest) => void = () => undefined;
-  private index = 10;
   private http!: Double;
   private worker!: Double;
 
   async start(): Promise<this> {
-    this.http = await startDouble((request) => this.answer(request));
+    this.http = await startDouble((request) => this.respond(request));
     this.worker = await startDouble(() => (this.states[0] ? { body: this.states[0] } : { status: 503 }));
     return this;
   }
@@ -60,23 +52,16 @@ export class ConsulDouble {
     await Promise.all([this.http.close(), this.worker.close()]);
   }
 
-  /** Writes a key, as anybody with the right token may. */
-  put(key: string, value: string, session?: string): void {
-    const index = (this.index += 1);
-    const created = this.keys.get(key)?.created ?? index;
-    this.keys.set(key, { value, created, modified: index, ...(session ? { session } : {}) });
-  }
-
   /** Acquires the lease with a new session. */
   take(session: string, who = ""): void {
     this.sessions.set(session, { Name: LEASE, Node: "server-1", TTL: "10000ms", LockDelay: 12e9 });
-    this.put(LEASE, who, session);
+    this.set(LEASE, who, session);
   }
 
   /** Releases the lease. */
   release(): void {
     const session = this.keys.get(LEASE)?.session;
-    this.put(LEASE, "");
+    this.set(LEASE, "");
     if (session) this.sessions.delete(session);
   }
 
@@ -98,7 +83,7 @@ export class ConsulDouble {
     };
   }
 
-  private answer(request: SeenRequest): DoubleAnswer {
+  private respond(request: SeenRequest): DoubleAnswer {
     this.onRequest(request);
     const { method, path, headers, body } = request;
     if (this.failure) return { status: this.failure, body: "No cluster leader" };
@@ -107,21 +92,13 @@ export class ConsulDouble {
       return {
         body: {
           Results: this.mayReadKeys
-            ? (JSON.parse(body) as { KV: { Key: string } }[]).map(({ KV }) => ({ KV: this.shown(KV.Key) }))
+            ? (JSON.parse(body) as { KV: { Key: string } }[]).map(({ KV }) => ({ KV: this.toApiEntry(KV.Key) }))
             : [],
           Errors: null,
         },
       };
-    const read = method === "GET" && /^\/v1\/kv\/(.+)\?consistent$/.exec(path);
-    if (read) return this.keys.has(read[1]) ? { body: [this.shown(read[1])] } : { status: 404, body: "" };
-    const set = /^\/v1\/kv\/(.+)\?cas=(\d+)$/.exec(path);
-    if (method === "DELETE" && set)
-      return { body: String(this.keys.get(set[1])?.modified === Number(set[2]) && this.keys.delete(set[1])) };
-    if (method === "PUT" && set) {
-      if ((this.keys.get(set[1])?.modified ?? 0) !== Number(set[2])) return { body: "false" };
-      this.put(set[1], body);
-      return { body: "true" };
-    }
+    const allowedQuery = method === "GET" ? /\?consistent$/ : /\?cas=\d+$/;
+    if (path.startsWith("/v1/kv/") && allowedQuery.test(path)) return this.answer(request);
     const session = /^\/v1\/session\/info\/([^?]+)\?consistent$/.exec(path)?.[1];
     if (session)
       return this.maySeeSessions
@@ -140,19 +117,5 @@ export class ConsulDouble {
         })),
       };
     return { status: 404, body: `${method} ${path}` };
-  }
-
-  private shown(key: string): object {
-    const entry = this.keys.get(key);
-    return entry
-      ? {
-          Key: key,
-          Value: Buffer.from(entry.value).toString("base64"),
-          Flags: 0,
-          CreateIndex: entry.created,
-          ModifyIndex: entry.modified,
-          ...(entry.session ? { Session: entry.session } : {}),
-        }
-      : { Key: key, Value: null, CreateIndex: 0, ModifyIndex: 0 };
   }
 }

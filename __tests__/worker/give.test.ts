@@ -14,7 +14,7 @@ const commands = leaseCommandHints(production);
 let consul: ConsulDouble;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
-  consul.put(OWNER, "legacy");
+  consul.set(OWNER, "legacy");
   consul.standby();
 });
 afterEach(() => consul.close());
@@ -68,7 +68,7 @@ test("from a free lease to Nomad: sets the owner by check-and-set, waits for the
 });
 
 test("from Nomad to legacy: reports when the old side released the lease", async () => {
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   nomadTakes();
   const { result } = await give("legacy", {
     2: () => {
@@ -101,7 +101,7 @@ test("the timeout and the reported time start at the change, however long the le
 });
 
 test("the old holder is not mistaken for the new one", async () => {
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   nomadTakes();
   const { result } = await give("legacy");
   expect(result).toMatchObject({
@@ -114,7 +114,7 @@ test("the old holder is not mistaken for the new one", async () => {
 });
 
 test("nothing is written when the owner is already right", async () => {
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   nomadTakes();
   expect((await give("nomad")).result.outcome).toBe("already");
   expect(writes()).toEqual([]);
@@ -136,16 +136,16 @@ test("an interrupt before the start changes nothing", async () => {
 });
 
 test("succeeds when the owner changed and changed back before the holder noticed, so it kept the lease", async () => {
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   nomadTakes();
-  consul.put(OWNER, "legacy");
+  consul.set(OWNER, "legacy");
   const { result } = await give("nomad");
   expect(result).toMatchObject({ outcome: "given", changed: true, releasedAfterMs: undefined });
 });
 
 test("a concurrent change by another client is never overwritten", async () => {
   consul.onRequest = ({ path }) => {
-    if (path.includes("?cas=") && owner() === "legacy") consul.put(OWNER, "nobody");
+    if (path.includes("?cas=") && owner() === "legacy") consul.set(OWNER, "nobody");
   };
   const { result } = await give("nomad");
   expect(result).toEqual({ outcome: "refused", why: "changed-meanwhile", found: "nobody" });
@@ -153,7 +153,7 @@ test("a concurrent change by another client is never overwritten", async () => {
 });
 
 test("detects that another client reverted the owner during the wait", async () => {
-  const { result } = await give("nomad", { 2: () => consul.put(OWNER, "nobody") });
+  const { result } = await give("nomad", { 2: () => consul.set(OWNER, "nobody") });
   expect(result).toEqual({ outcome: "taken-back", from: "legacy", found: "nobody" });
 });
 
@@ -245,7 +245,7 @@ describe("the command", () => {
   });
 
   test("to legacy: says when Nomad's worker released the lease, and that an unleased worker must be started manually", async () => {
-    operator.consul.put(OWNER, "nomad");
+    operator.consul.set(OWNER, "nomad");
     takes(operator.consul);
     let looks = 0;
     onceOwner("legacy", (of) => {
@@ -257,14 +257,14 @@ describe("the command", () => {
   });
 
   test("when repeated, waits for the handover in progress", async () => {
-    operator.consul.put(OWNER, "nomad");
+    operator.consul.set(OWNER, "nomad");
     let looks = 0;
     onceOwner("nomad", (of) => void (++looks === 3 && takes(of)));
     expect(await operator.reads("the owner is nomad already", "nomad")).toBe(0);
   });
 
   test.each<[string, number, (of: ConsulDouble) => void]>([
-    ["somebody takes it back", 1, (of) => of.put(OWNER, "nobody")],
+    ["somebody takes it back", 1, (of) => of.set(OWNER, "nobody")],
     ["interrupted", 130, () => void process.emit("SIGINT")],
   ])("%s while it waits", async (scene, status, happens) => {
     onceOwner("nomad", happens);
@@ -273,7 +273,7 @@ describe("the command", () => {
 
   test("another client changes the owner at the same moment", async () => {
     const { consul: of } = operator;
-    of.onRequest = ({ path }) => void (path.includes(`${OWNER}?cas=`) && of.put(OWNER, "nobody"));
+    of.onRequest = ({ path }) => void (path.includes(`${OWNER}?cas=`) && of.set(OWNER, "nobody"));
     expect(await operator.reads("changed by somebody else", "nomad", "--legacy-worker-stopped")).toBe(1);
   });
 

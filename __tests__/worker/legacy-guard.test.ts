@@ -17,7 +17,7 @@ let consul: ConsulDouble;
 let legacyRuns: boolean;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
-  consul.put(OWNER, "legacy");
+  consul.set(OWNER, "legacy");
   consul.standby();
   legacyRuns = false;
 });
@@ -83,22 +83,22 @@ test.each([
 });
 
 test.each<[string, () => void]>([
-  ["nobody owns it after a roll-back, and the lease is free", () => consul.put(OWNER, "nobody")],
-  ["the owner is a word that neither side goes by", () => consul.put(OWNER, "somebody")],
+  ["nobody owns it after a roll-back, and the lease is free", () => consul.set(OWNER, "nobody")],
+  ["the owner is a word that neither side goes by", () => consul.set(OWNER, "somebody")],
   [
     "Nomad's worker still has the lease that it held before legacy was given it",
     () => {
-      consul.put(OWNER, "nomad");
+      consul.set(OWNER, "nomad");
       consul.take("nomads", "nomad on server-1 (allocation 0f0e0d0c)");
       consul.says("draining", "nomads");
-      consul.put(OWNER, "legacy");
+      consul.set(OWNER, "legacy");
     },
   ],
   [
     "the lease's holder does not say who it is",
     () => {
       consul.take("whose");
-      consul.put(OWNER, "legacy");
+      consul.set(OWNER, "legacy");
     },
   ],
 ])("refused too when %s", async (_what, arrange) => {
@@ -118,7 +118,7 @@ test.each<[string, () => void]>([
     "by what its holder wrote, the owner having changed since",
     () => {
       consul.take("legacys", "legacy on server-1 (PID 4711 of app-1)");
-      consul.put(OWNER, "nobody");
+      consul.set(OWNER, "nobody");
     },
   ],
 ])("a legacy worker that holds the lease is proof enough: %s", async (_what, arrange) => {
@@ -143,7 +143,7 @@ test("a give that was interrupted after the change can be repeated without the o
 });
 
 test("giving to legacy needs no statement, because Nomad's worker always uses the lease", async () => {
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   consul.take("nomads", "nomad on server-1 (allocation 0f0e0d0c)");
   consul.says("active", "nomads");
   expect((await give("legacy", false)).result).toMatchObject({ outcome: "not-taken", changed: true });

@@ -30,7 +30,7 @@ export class Operator {
   /** Starts the doubles, with legacy as the owner and Nomad's worker on standby. */
   async start(): Promise<this> {
     await this.consul.start();
-    this.consul.put(OWNER, "legacy");
+    this.consul.set(OWNER, "legacy");
     this.consul.standby();
     this.env = { ...environment, nomad: { ...environment.nomad, address: await this.nomad.start() } };
     this.variables = {

@@ -13,7 +13,7 @@ const SESSION = "5e551011-0000-4000-8000-000000000001";
 let consul: ConsulDouble;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
-  consul.put(OWNER, "legacy");
+  consul.set(OWNER, "legacy");
   consul.standby();
   unleased = [];
 });
@@ -41,7 +41,7 @@ async function lease(
   return { said, complained, code: process.exitCode };
 }
 
-const given = (owner: string): void => consul.put(OWNER, owner);
+const given = (owner: string): void => consul.set(OWNER, owner);
 const byHand = (): void => void (unleased = ["process 12 (bun run src/jobs/worker.ts)"]);
 const holds = (phase = "active", reason: string | null = null): void => {
   consul.take(SESSION);

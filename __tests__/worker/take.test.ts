@@ -10,7 +10,7 @@ let consul: ConsulDouble;
 let sources: LeaseSources;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   ({ sources } = leaseAccess(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   ));
@@ -69,7 +69,7 @@ test("planted: an owner that another client sets concurrently is overwritten; on
     ...sources,
     readKeys: () => sources.readKeys(),
     setOwner: (to: "nobody" | "legacy" | "nomad", index: number) => {
-      if (first) consul.put(OWNER, "legacy");
+      if (first) consul.set(OWNER, "legacy");
       first = false;
       return sources.setOwner(to, index);
     },
@@ -79,9 +79,9 @@ test("planted: an owner that another client sets concurrently is overwritten; on
     from: "nomad",
   });
   expect(owner()).toBe("nobody");
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   consul.take("nomads", "nomad");
-  expect(await take({ 2: () => consul.put(OWNER, "legacy") })).toEqual({ outcome: "set-again", found: "legacy" });
+  expect(await take({ 2: () => consul.set(OWNER, "legacy") })).toEqual({ outcome: "set-again", found: "legacy" });
 });
 
 test("reports a missing key, and an interrupt", async () => {

@@ -51,7 +51,7 @@ test("a running legacy worker keeps Nomad from being given the worker, even if t
 
 describe("a data move", () => {
   test("blocks giving the worker to Nomad from any machine, even after the move's process has ended", async () => {
-    operator.consul.put(LOCK, `${MOVE} on laptop`);
+    operator.consul.set(LOCK, `${MOVE} on laptop`);
     expect(await operator.reads("a data move has not ended", ...TO_NOMAD)).toBe(1);
     expect(operator.owner).toBe("legacy");
   });
@@ -66,8 +66,8 @@ describe("a data move", () => {
   });
 
   test("allows giving the worker to legacy, which its undo requires", async () => {
-    operator.consul.put(OWNER, "nomad");
-    operator.consul.put(LOCK, `${MOVE} on laptop`);
+    operator.consul.set(OWNER, "nomad");
+    operator.consul.set(LOCK, `${MOVE} on laptop`);
     await operator.gives("legacy", "--timeout", "1ms");
     expect(operator.owner).toBe("legacy");
   });
@@ -78,7 +78,7 @@ describe("a cutover", () => {
     ["legacy", "a cutover has not ended: to legacy", "nomad"],
     ["nomad", "a cutover has not ended: to Nomad", "legacy"],
   ])("keeps %s from being given the worker by hand, by any operator", async (to, scene, owner) => {
-    operator.consul.put(OWNER, owner);
+    operator.consul.set(OWNER, owner);
     await record(plan("forward"), { kind: "began", step: "stop-legacy-worker" });
     expect(await operator.reads(scene, to, "--legacy-worker-stopped")).toBe(1);
     expect(operator.owner).toBe(owner);
@@ -107,7 +107,7 @@ describe("a cutover", () => {
 });
 
 test("a lab that is brought up again leaves the worker with a data move", async () => {
-  operator.consul.put(LOCK, `${MOVE} on laptop`);
+  operator.consul.set(LOCK, `${MOVE} on laptop`);
   const { sources } = leaseAccess(connection());
   const up = (choice?: "nomad") =>
     handOverWorkerOnce(sources, {

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { AwsClient } from "aws4fetch";
 import { BACKUP_POLICY, BUCKETS, CONVEX_POLICY, lifecycle } from "../../../constructs/jobs/objectstore";
 import { Duration } from "../../../contracts/units";
-import { eventually } from "../../jobs/nomad-agent";
+import { waitFor } from "../../jobs/nomad-agent";
 
 export const MINIO_KEYS = {
   MINIO_ROOT_USER: "administrator",
@@ -63,7 +63,7 @@ export class MinioServer {
         MINIO_API_REQUESTS_MAX: String(this.queueLength),
       },
     });
-    await eventually("MinIO", async () => (await fetch(`${this.url}/minio/health/cluster`)).ok);
+    await waitFor("MinIO", async () => (await fetch(`${this.url}/minio/health/cluster`)).ok);
   }
 
   async kill(): Promise<void> {

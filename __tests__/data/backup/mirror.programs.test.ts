@@ -16,7 +16,7 @@ import { CURRENT_STREAM_FILE, mirroredObjectSchema, STREAM_FILES } from "../../.
 import { CONVEX_BUCKETS } from "../../../contracts/services";
 import { MIN_EVENT_QUEUE_CAPACITY } from "../../../runtime/backup/mirror-events";
 import type { MirrorSettings } from "../../../runtime/backup/mirror-settings";
-import { eventually } from "../../jobs/nomad-agent";
+import { waitFor } from "../../jobs/nomad-agent";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { BUN } from "../convex/double-process";
 import { isInstalled, MINIO_KEYS, MinioServer } from "./minio-server";
@@ -139,7 +139,7 @@ class MirrorFixture {
    */
   async expectComplete(): Promise<void> {
     const now = Date.now();
-    await eventually("objects-until", () => this.until() > now).catch(() => expect(this.output).toBe("advancing"));
+    await waitFor("objects-until", () => this.until() > now).catch(() => expect(this.output).toBe("advancing"));
     const objects = join(this.folder, STREAM_FILES.objects);
     const held = readdirSync(objects)
       .filter((name) => name.endsWith(".json"))
@@ -209,7 +209,7 @@ for (const [name, runtime] of [
         stage.program!.kill("SIGSTOP");
         await stage.minio.kill();
         await stage.minio.start();
-        await eventually("Convex's key", () => stage.put("missed").then(() => true));
+        await waitFor("Convex's key", () => stage.put("missed").then(() => true));
         await stage.minio.write("DELETE", `${FILES}/missed`);
         stage.link.requests = [];
         stage.program!.kill("SIGCONT");
@@ -232,13 +232,13 @@ for (const [name, runtime] of [
         stage.link.hangAfter = /\/hung\?/;
         await stage.put("hung");
         const written = Date.now();
-        await eventually("the download", () => stage.link.requests.some((request) => request.includes("/hung?")));
+        await waitFor("the download", () => stage.link.requests.some((request) => request.includes("/hung?")));
         expect(stage.until()).toBeLessThanOrEqual(written);
         stage.link.hangAfter = undefined;
         const old = stage.folder;
         stage.beginStream("b");
         rmSync(old, { recursive: true });
-        await eventually("the new stream", () => stage.until() > 0);
+        await waitFor("the new stream", () => stage.until() > 0);
         const mirrored = readdirSync(join(stage.folder, STREAM_FILES.objects)).filter((file) => file.endsWith(".json"));
         // The new stream omits objects older than the listing margin, because its base backup holds them.
         const keys = mirrored.map((file) => JSON.parse(readFileSync(join(stage.folder, "objects", file), "utf8")));
@@ -252,7 +252,7 @@ for (const [name, runtime] of [
         const until = stage.until();
         await stage.put("no-room");
         stage.start(Number.MAX_SAFE_INTEGER);
-        await eventually("the refusal", () => stage.output.includes("not enough disk space"));
+        await waitFor("the refusal", () => stage.output.includes("not enough disk space"));
         await sleep(200);
         expect(stage.until()).toBe(until);
         await stage.stop();

@@ -9,13 +9,9 @@ import { basename, join } from "node:path";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { resticMissing, ResticTask } from "./restic-task";
 import { RunFolder } from "./run-folder";
+import { createWait } from "../../wait";
 
-async function waitUntil(condition: () => boolean): Promise<void> {
-  for (const end = Date.now() + 10_000; !condition();) {
-    if (Date.now() > end) throw new Error("it did not come about within 10 s");
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}
+const until = createWait({ ms: 10_000, everyMs: 50 });
 
 describeUnless(resticMissing(), "the repository", () => {
   let folder: RunFolder;
@@ -85,7 +81,7 @@ describeUnless(resticMissing(), "the repository", () => {
       ["--no-cache", "-r", local(), "--password-file", join(folder.root, "key"), "backup", "--stdin"],
       { stdio: ["pipe", "ignore", "ignore"] },
     );
-    await waitUntil(() => readdirSync(join(local(), "locks")).length > 0);
+    await until(() => readdirSync(join(local(), "locks")).length > 0, "restic locks the repository");
     killed.kill("SIGKILL");
     writeFileSync(join(folder.root, "key"), "another key\n");
     expect(store({ ...s3(), KEY_BEFORE_FILE: before })).toMatchObject({
@@ -270,7 +266,10 @@ describeUnless(resticMissing(), "the repository", () => {
     nextRun();
     const other = spawn("flock", [join(folder.root, "volume/running"), "sleep", "30"], { detached: true });
     try {
-      await waitUntil(() => spawnSync("flock", ["-n", join(folder.root, "volume/running"), "true"]).status === 1);
+      await until(
+        () => spawnSync("flock", ["-n", join(folder.root, "volume/running"), "true"]).status === 1,
+        "the other process locks volume/running",
+      );
       expect(store({ STEP_SECONDS: "1" })).toMatchObject({
         status: 1,
         stdout: expect.stringContaining("waiting for another run"),

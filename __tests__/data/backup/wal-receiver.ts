@@ -11,9 +11,9 @@ import { join } from "node:path";
 import { backupStreamJob } from "../../../constructs/jobs/backup-stream";
 import { BACKUP_ROLE } from "../../../constructs/jobs/postgres";
 import { CURRENT_STREAM_FILE, STREAM_FILES, streamMarkSchema, type StreamMark } from "../../../contracts/backup-stream";
-import { pollUntil } from "../../../scripts/command/poll";
 import { environment, pinned } from "../../jobs/worked-example";
 import { POSTGRES_PATH } from "./postgres-server";
+import { waitUntil } from "../../wait";
 
 export const BACKUP_PASSWORD = "backup-secret";
 const [TASK] = backupStreamJob(environment, pinned).group.tasks;
@@ -114,8 +114,7 @@ export class WalReceiver {
   }
 
   async waitUntil(what: string, condition: () => boolean): Promise<void> {
-    if (!(await pollUntil(async () => condition(), Boolean, { ms: 30_000, everyMs: 50 })))
-      throw new Error(`timed out waiting for ${what}\n${this.log}`);
+    await waitUntil(condition, () => `${what}\n${this.log}`, { ms: 30_000, everyMs: 50 });
   }
 }
 

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
 import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 import type { Side } from "../../../scripts/systems/sides";
+import { waitUntil } from "../../wait";
 
 /** The Bun executable, which runs TypeScript and provides SQLite: GVFX_BUN, or bun on PATH. */
 export const BUN = process.env.GVFX_BUN ?? "bun";
@@ -56,17 +57,9 @@ export class DoubleProcess {
         ...settings,
       },
     });
-    for (const deadline = Date.now() + 30_000; ;) {
-      if (
-        await fetch(`${this.address}/version`).then(
-          (answer) => answer.ok,
-          () => false,
-        )
-      )
-        return this;
-      if (Date.now() > deadline) throw new Error("the double does not answer");
-      await new Promise((done) => setTimeout(done, 50));
-    }
+    const isReady = async () => (await fetch(`${this.address}/version`)).ok;
+    await waitUntil(isReady, "the double answers", { ms: 30_000, everyMs: 50, retryErrors: true });
+    return this;
   }
 
   /** Kills the process without a shutdown, like a power cut. */

@@ -9,6 +9,7 @@ import type { ImageLock } from "../../../contracts/images";
 import { problem } from "../../command/problem";
 import { environment } from "../../jobs/worked-example";
 import { describeWithEngine } from "../../lab/frontend/double-container";
+import { waitUntil } from "../../wait";
 
 const NAME = `gvfx-images-test-${process.pid}`;
 const BUILT = "tv-goldviewfx-backend";
@@ -22,17 +23,8 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-images-"));
     await engine.text(["run", "--detach", "--name", NAME, "--publish", "127.0.0.1::5000", "registry:3"]);
     host = (await engine.text(["port", NAME, "5000"])).trim().split("\n")[0];
-    for (
-      let tries = 0;
-      !(await fetch(`http://${host}/v2/`).then(
-        ({ ok }) => ok,
-        () => false,
-      ));
-      tries++
-    ) {
-      if (tries === 100) throw new Error("the registry does not answer");
-      await new Promise((done) => setTimeout(done, 200));
-    }
+    const isReady = async () => (await fetch(`http://${host}/v2/`)).ok;
+    await waitUntil(isReady, "the registry answers", { ms: 20_000, everyMs: 200, retryErrors: true });
   }, 120_000);
   afterAll(async () => {
     await engine.call(["rm", "--force", "--volumes", NAME]);

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Outcome } from "../../../scripts/command/outcome";
 import {
@@ -17,6 +16,7 @@ import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
 import { colocated } from "../../environments/colocated";
 import { describeUnless } from "../../systems/terraform/terraform";
+import { eventually } from "../../wait";
 
 const UNSHARE = ["--user", "--map-root-user", "--net"];
 const works = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0;
@@ -47,15 +47,7 @@ describeUnless(missing, "an existing Consul server", () => {
     });
   }
 
-  async function waitFor(command: string): Promise<string> {
-    for (const deadline = Date.now() + 60_000; ; await sleep(200)) {
-      try {
-        return await shell(command);
-      } catch (error) {
-        if (Date.now() > deadline) throw error;
-      }
-    }
-  }
+  const waitFor = (command: string) => eventually(60, () => shell(command), 200);
 
   async function stop(): Promise<void> {
     if (agent?.kill("SIGKILL")) await once(agent, "exit");

@@ -351,11 +351,11 @@ describe("the command", () => {
     try {
       expect((await run(await read())).status).toBe(0);
       expect((await run(await read({}))).status).toBe(3);
-      operator.consul.put(KEY, "{");
+      operator.consul.set(KEY, "{");
       expect((await run(await read())).status).toBe(1);
       const kv = new MemoryKv();
       await (await claimsIn(kv).take("restore", "restore")).suspend();
-      operator.consul.put(KEY, kv.value!);
+      operator.consul.set(KEY, kv.value!);
       const { written, status: code } = await run(await read(), "--json");
       expect(code).toBe(1);
       expect(JSON.parse(written)).toMatchObject({ claims: { value: [{ kind: "restore", state: "half-done" }] } });

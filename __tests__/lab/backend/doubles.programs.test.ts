@@ -9,6 +9,7 @@ import {
 import { FEEDS, type Feed } from "../../../contracts/markets";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { buildLabImage, docker, Engine, imagesMissing } from "./engine";
+import { eventually } from "../../wait";
 
 const TOKEN = "a-token-of-this-test";
 const ENV = {
@@ -22,18 +23,6 @@ const ENV = {
 };
 const WORKER_COMMAND = ["bun", "run", "src/jobs/worker.ts"];
 const CRASHING = { tag: "doubles-test-crash", buildArgs: { LAB_FAULT: "crash", LAB_VERSION: "2" } };
-
-async function eventually<T>(seconds: number, check: () => Promise<T>): Promise<T> {
-  const deadline = Date.now() + seconds * 1_000;
-  for (;;) {
-    try {
-      return await check();
-    } catch (error) {
-      if (Date.now() >= deadline) throw error;
-      await new Promise((done) => setTimeout(done, 500));
-    }
-  }
-}
 
 async function json<T>(url: string, init: RequestInit = {}): Promise<T> {
   const response = await fetch(url, {

@@ -8,6 +8,7 @@ import { FaultLedger } from "../../../scripts/lab/break/ledger";
 import { Engine } from "../../../scripts/systems/docker";
 import type { Machine } from "../../../scripts/systems/lab/machines";
 import { request } from "../../../scripts/systems/http";
+import { createWait } from "../../wait";
 
 /** The node image, which has iptables and tc. Here it runs only a Python file server. */
 const IMAGE = "gvfx-lab/node:lab";
@@ -98,17 +99,13 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
       ({ status }) => status === 200,
       () => false,
     );
-  const until = async (what: () => boolean | Promise<boolean>): Promise<void> => {
-    for (const end = Date.now() + 20_000; !(await what());) {
-      if (Date.now() > end) throw new Error(`not within 20 s: ${what}`);
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
-  };
+  const until = createWait({ ms: 20_000, everyMs: 200 });
 
   beforeAll(() =>
     until(
       async () =>
         (await Promise.all(names.map(operatorReaches))).every(Boolean) && reaches("server-1", "server-2", 4647),
+      "every machine is reachable",
     ),
   );
 
@@ -177,10 +174,10 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect((await new Engine().inspect([`${PREFIX}-server-2`]))[0].running).toBe(false);
     await breaker.heal();
     ports.set("server-2", docker("port", `${PREFIX}-server-2`, "8080/tcp"));
-    await until(() => operatorReaches("server-2"));
+    await until(() => operatorReaches("server-2"), "the operator reaches server-2");
     await breaker.break("partition", ["server-2"]);
     await breaker.break("restart", ["server-2"]);
-    await until(() => reaches("server-1", "server-2", 8080));
+    await until(() => reaches("server-1", "server-2", 8080), "server-1 reaches server-2");
     await breaker.heal();
     expect(breaker.ledger.read()).toEqual([]);
   });

@@ -16,7 +16,7 @@ let stopped: number;
 beforeEach(async () => {
   stopped = 0;
   consul = await new ConsulDouble().start();
-  consul.put(OWNER, "legacy");
+  consul.set(OWNER, "legacy");
   consul.standby();
 });
 afterEach(() => consul.close());
@@ -62,14 +62,14 @@ test("--owner legacy leaves the worker with legacy, and the next up without it g
 
 test.each(["legacy", "nobody"])("an owner that an operator set to %s later is not overruled", async (later) => {
   await up();
-  consul.put(OWNER, later);
+  consul.set(OWNER, later);
   expect(await up()).toContain(` ${later}: `);
   expect([owner(), writes()]).toEqual([later, 1]);
 });
 
 test("an explicit --owner overrules the owner that an operator set", async () => {
   await up();
-  consul.put(OWNER, "legacy");
+  consul.set(OWNER, "legacy");
   consul.release();
   expect(await up("nomad")).toMatch(/^legacy -> nomad/);
 });
@@ -81,7 +81,7 @@ test("--owner legacy takes nothing away from Nomad", async () => {
 });
 
 test("an up that ended between the owner change and the lease is resumed", async () => {
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   expect(await up()).toMatch(/^nomad .* 0\.\d s$/);
   expect(writes()).toBe(0);
 });

@@ -3,6 +3,7 @@ import { execFile, execFileSync, spawnSync } from "node:child_process";
 import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { createWait } from "../../wait";
 
 const ROOT = join(__dirname, "../../..");
 const IMAGES = {
@@ -46,14 +47,7 @@ export async function docker(...args: string[]): Promise<string> {
   return (await run("docker", args, { timeout: 60_000 })).stdout.trim();
 }
 
-export async function until(holds: () => Promise<boolean>, what: string, milliseconds = 60_000): Promise<void> {
-  const deadline = Date.now() + milliseconds;
-  let last = "";
-  while (!(await holds().catch((error: unknown) => ((last = `; last: ${String(error)}`), false)))) {
-    if (Date.now() > deadline) throw new Error(`not within ${milliseconds / 1000} s: ${what}${last}`);
-    await new Promise((resolve) => setTimeout(resolve, 250));
-  }
-}
+export const until = createWait({ ms: 60_000, everyMs: 250, retryErrors: true });
 
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, "127.0.0.1");
@@ -96,8 +90,8 @@ export class Backend {
     return backend;
   }
 
-  answers(): Promise<void> {
-    return until(
+  async answers(): Promise<void> {
+    await until(
       async () => (await fetch(`${this.url}/version`, { signal: AbortSignal.timeout(2_000) })).ok,
       `${this.name} answers /version`,
     );

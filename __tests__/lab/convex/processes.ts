@@ -7,6 +7,7 @@ import { accessSync, constants, mkdirSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { delimiter, join } from "node:path";
 import { generateAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
+import { createWait } from "../../wait";
 
 const ROOT = join(__dirname, "../../..");
 /** The project in which the CLI runs. The CLI requires convex to be in its node_modules and its package.json. */
@@ -49,21 +50,7 @@ async function freePort(): Promise<number> {
   return port;
 }
 
-export async function until(
-  holds: () => Promise<boolean> | boolean,
-  what: string,
-  milliseconds = PATIENCE_MS,
-): Promise<void> {
-  const deadline = Date.now() + milliseconds;
-  while (
-    !(await Promise.resolve()
-      .then(holds)
-      .catch(() => false))
-  ) {
-    if (Date.now() > deadline) throw new Error(`not within ${milliseconds / 1000} s: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
+export const until = createWait({ ms: PATIENCE_MS, everyMs: 100, retryErrors: true });
 
 export interface Ended {
   readonly code: number;

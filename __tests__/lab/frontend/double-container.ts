@@ -2,6 +2,7 @@
 import { execFile, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { createWait } from "../../wait";
 
 const ROOT = join(__dirname, "../../..");
 const run = promisify(execFile);
@@ -20,15 +21,7 @@ export function describeWithEngine(title: string, bases: readonly string[], body
 }
 
 /** Waits until a condition is true. The 60 s timeout is ten times the startup time on an idle machine. */
-export async function until(holds: () => Promise<boolean>, what: string): Promise<void> {
-  for (
-    const end = Date.now() + 60_000;
-    !(await holds().catch(() => false));
-    await new Promise((done) => setTimeout(done, 100))
-  ) {
-    if (Date.now() > end) throw new Error(`not within 60 s: ${what}`);
-  }
-}
+export const until = createWait({ ms: 60_000, everyMs: 100, retryErrors: true });
 
 export class DoubleContainers {
   private readonly network: string;

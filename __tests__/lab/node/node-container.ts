@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { waitUntil } from "../../wait";
 
 /** Base images of the node image. Debian also runs inside the node's own engine. */
 const IMAGES = ["debian:bookworm-slim", "hashicorp/nomad:2.0.5", "hashicorp/consul:1.21.4"];
@@ -96,12 +97,8 @@ export class NodeContainer {
    * @throws Error with the node's last log lines on timeout
    */
   async until(what: string, isTrue: () => boolean): Promise<void> {
-    const deadline = Date.now() + READY_WITHIN_MS;
-    while (!isTrue()) {
-      if (Date.now() > deadline)
-        throw new Error(`never: ${what}. The node's last lines:\n${this.sh("journalctl --no-pager -n 15").out}`);
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
+    const describe = () => `${what}. The node's last lines:\n${this.sh("journalctl --no-pager -n 15").out}`;
+    await waitUntil(isTrue, describe, { ms: READY_WITHIN_MS, everyMs: 200 });
   }
 
   async booted(): Promise<void> {

@@ -1,4 +1,5 @@
 /** Tests host containment as root and as another user, with namespaces that the host's util-linux creates. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { detachingFamily, forkingFamily, signalIgnoringScript } from "./process-trees";
 import {
   AS_NOBODY,
@@ -23,7 +24,6 @@ function wrapper(options: Omit<WrapperOptions, "kind" | "bundle"> & { bundle?: s
 afterEach(() => wrappers.splice(0).forEach((w) => w.end()));
 afterAll(() => folder.remove());
 
-const sleep = (ms: number) => new Promise((done) => setTimeout(done, ms));
 /** Processes that the containment adds to the command's: unshare, and the namespace's PID 1. */
 const CONTAINMENT_PROCESS_COUNT = 2;
 

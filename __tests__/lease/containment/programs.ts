@@ -15,6 +15,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import { bundleModules, type Defect } from "../planted-defects";
+import { createWait } from "../../wait";
 
 const DRIVER = join(__dirname, "driver.mjs");
 const MARK = "GVFX_MARK=";
@@ -248,10 +249,7 @@ export class Wrapper {
   }
 }
 
-export async function until(holds: () => boolean, what: string): Promise<void> {
-  for (const end = Date.now() + 60_000; !holds(); await new Promise((done) => setTimeout(done, 25)))
-    if (Date.now() > end) throw new Error(`not within 60 s: ${what}`);
-}
+export const until = createWait({ ms: 60_000, everyMs: 25 });
 
 const readOrEmpty = (file: string): string => {
   try {

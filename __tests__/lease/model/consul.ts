@@ -1,6 +1,6 @@
 /**
- * Models the parts of Consul 1.21 that the lease uses, based on its sources (session_ttl.go, kvs_endpoint.go,
- * state/session.go) and on measurements:
+ * A deterministic test double of the parts of Consul 1.21 that the lease uses, based on its sources (session_ttl.go,
+ * kvs_endpoint.go, state/session.go) and on measurements:
  * - A session expires at twice its TTL after the last renewal reached the leader. A new leader restarts the count.
  * - Invalidating a session that holds the lock starts the lock-delay. Releasing the lock or deleting the key does not.
  * - A deposed leader acknowledges renewals, without effect, until its Raft lease ends. Consistent requests to it fail.

@@ -1,9 +1,10 @@
 /** Runs the bundled program against a real Consul with ACLs, to confirm the behaviour that the test double assumes. */
+import { setTimeout as pause } from "node:timers/promises";
 import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { OWNER_KEY } from "./consul-double";
 import { TIMING } from "./program";
 import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./real-consul";
-import { pause, FAST_TIMING, Testbed, until, type Wrapper } from "./wrapper";
+import { FAST_TIMING, Testbed, until, type Wrapper } from "./wrapper";
 
 /** Time allowed for a hand-over: one standby poll, three requests, and a worker's start on a busy machine. */
 const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;

@@ -5,10 +5,10 @@
 import { spawnSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { ConsulDouble, type Endpoint, LEASE_KEY } from "./consul-double";
 import {
-  pause,
   plantDefect,
   FAST_TIMING,
   readUptimeMs,

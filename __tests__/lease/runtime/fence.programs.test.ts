@@ -4,10 +4,10 @@
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { BUN, describeEachRuntime, describeOnLinux } from "../containment/programs";
 import { ConsulDouble, type Endpoint } from "./consul-double";
 import {
-  pause,
   plantDefect,
   FAST_TIMING,
   signalAll,

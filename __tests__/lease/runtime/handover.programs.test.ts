@@ -2,9 +2,10 @@
  * Runs two lease programs on one lease. The workers' ticks must show no overlap, and only a limited gap between
  * workers.
  */
+import { setTimeout as pause } from "node:timers/promises";
 import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { ConsulDouble, type Endpoint, LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { pause, FAST_TIMING, signalAll, readUptimeMs, SPEED, Testbed, until, type Wrapper } from "./wrapper";
+import { FAST_TIMING, signalAll, readUptimeMs, SPEED, Testbed, until, type Wrapper } from "./wrapper";
 
 /** Time allowed for a hand-over: one standby poll, three requests, and a worker's start on a busy machine. */
 const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_000;

@@ -5,6 +5,7 @@ import { createServer, connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { spawnSync } from "node:child_process";
+import { setTimeout as pause } from "node:timers/promises";
 import { createJsonLog } from "../../../runtime/worker-lease/log";
 import { NonBlockingWriter } from "../../../runtime/worker-lease/non-blocking-writer";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
@@ -13,7 +14,6 @@ import { recordingLog } from "./program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-output-"));
 afterAll(() => rmSync(folder, { recursive: true }));
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** A 1 kB line. The tests write enough of them to exceed a pipe's capacity of 64 KiB. */
 const LINE = "x".repeat(1_000);

@@ -4,7 +4,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { pause } from "./wrapper";
+import { waitUntil } from "../../wait";
 
 const MANAGEMENT_TOKEN = "5b1a4a3f-6c0f-4d6c-9b37-1f3f5e0d7a11";
 export const LEASE_RULES = `key "${OWNER_KEY}" { policy = "read" } key "${LEASE_KEY}" { policy = "write" } session "server-1" { policy = "write" }`;
@@ -53,15 +53,14 @@ export class RealConsul {
     });
     for (const stream of [this.process.stdout, this.process.stderr])
       stream?.on("data", (chunk: Buffer) => (this.output += chunk.toString()));
-    for (const end = Date.now() + 30_000; ; await pause(200)) {
-      const ready = await this.request("PUT", `/v1/kv/${OWNER_KEY}`, "nomad").then(
-        ({ status }) => status === 200,
-        () => false,
-      );
-      const registered = ready && (await this.request("GET", "/v1/catalog/node/server-1")).text !== "null";
-      if (registered) return;
-      if (Date.now() > end) throw new Error(`Consul is not ready; it said\n${this.output}`);
-    }
+    const isReady = async () =>
+      (await this.request("PUT", `/v1/kv/${OWNER_KEY}`, "nomad")).status === 200 &&
+      (await this.request("GET", "/v1/catalog/node/server-1")).text !== "null";
+    await waitUntil(isReady, () => `Consul is ready; it said\n${this.output}`, {
+      ms: 30_000,
+      everyMs: 200,
+      retryErrors: true,
+    });
   }
 
   async request(method: string, path: string, body?: string): Promise<{ status: number; text: string }> {

@@ -8,6 +8,7 @@ import type { LeaseSettings, Timing } from "../../../runtime/worker-lease/settin
 import { replaceOnce } from "../planted-defects";
 import type { Endpoint } from "./consul-double";
 import { settingsWith } from "./program";
+import { createWait } from "../../wait";
 
 export const BUNDLE = bundleFile(join(__dirname, "..", "..", ".."), "worker-lease");
 /** Factor by which the lease program's durations and the Consul double run faster than in production. */
@@ -181,8 +182,8 @@ export class Wrapper {
   }
 
   /** Waits until the lease program has entered `phase` the given number of times. */
-  waitForPhase(phase: string, times = 1): Promise<void> {
-    return until(
+  async waitForPhase(phase: string, times = 1): Promise<void> {
+    await until(
       () => this.phases().filter((to) => to === phase).length >= times,
       () => `${phase}, ${times} times; it said\n${this.output}`,
     );
@@ -265,12 +266,7 @@ export function plantDefect(text: string, by: string): (program: string) => stri
   return (program) => replaceOnce(program, { text, by }, "the program");
 }
 
-export async function until(holds: () => boolean, what: () => string, withinMs = 30_000): Promise<void> {
-  for (const end = Date.now() + withinMs; !holds(); await pause(10))
-    if (Date.now() > end) throw new Error(`not within ${withinMs} ms: ${what()}`);
-}
-
-export const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
+export const until = createWait({ ms: 30_000, everyMs: 10 });
 
 /** Returns the milliseconds since boot, on the same clock as the workers' ticks. */
 export const readUptimeMs = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;

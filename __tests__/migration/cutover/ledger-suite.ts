@@ -10,17 +10,15 @@ import { NomadLedger } from "../../../scripts/migration/cutover/nomad-ledger";
 import { NomadApi, type NomadEndpoint } from "../../../scripts/systems/nomad/api";
 import { NomadVariables } from "../../../scripts/systems/nomad/variables";
 import { run, World } from "./core";
+import { createWait } from "../../wait";
 
 /**
  * Defines the ledger tests for one Nomad.
  * @param endpoint called in every test, because the address is known only after a beforeAll
  * @param wait lets the given number of milliseconds pass
  */
-export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) => Promise<unknown> = sleep): void {
-  const until = async (ms: number, so: () => boolean): Promise<void> => {
-    for (const end = Date.now() + ms; !so(); await wait(100))
-      if (Date.now() > end) throw new Error(`it did not come about within ${ms} ms`);
-  };
+export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) => Promise<void> = sleep): void {
+  const until = createWait({ ms: 10_000, everyMs: 100, clock: { now: () => Date.now(), wait } });
   let folder: string;
   const processes = new Set<number>();
   beforeEach(async () => {
@@ -135,7 +133,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
         })
       ).status,
     ).toBe(200);
-    await until(10_000, () => held.signal.aborted);
+    await until(() => held.signal.aborted, "the holder notices that it lost the lock");
     await held.release();
   });
 

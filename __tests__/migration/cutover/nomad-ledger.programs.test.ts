@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { ledgerTests } from "./ledger-suite";
+import { waitUntil } from "../../wait";
 
 const missing = spawnSync("nomad", ["version"], { stdio: "ignore" }).status === 0 ? undefined : "nomad is not on PATH";
 
@@ -31,18 +31,10 @@ describeUnless(missing, "with a Nomad server", () => {
       `data_dir = "${folder}/data"\nbind_addr = "127.0.0.1"\nadvertise {\n  http = "127.0.0.1"\n  rpc = "127.0.0.1"\n  serf = "127.0.0.1"\n}\nports {\n  http = ${http}\n  rpc = ${rpc}\n  serf = ${serf}\n}\nserver {\n  enabled = true\n  bootstrap_expect = 1\n}\n`,
     );
     agent = spawn("nomad", ["agent", "-config", join(folder, "server.hcl")], { stdio: "ignore" });
-    for (const end = Date.now() + 60_000; ; await sleep(300)) {
-      // Variables are encrypted with Nomad's keyring, which is ready shortly after the leader is elected.
-      const ready = await fetch(`${address}/v1/var/ready`, {
-        method: "PUT",
-        body: JSON.stringify({ Path: "ready", Items: { now: "yes" } }),
-      }).then(
-        ({ ok }) => ok,
-        () => false,
-      );
-      if (ready) return;
-      if (Date.now() > end) throw new Error("the Nomad server of the test takes no variable after 60 s");
-    }
+    // Variables are encrypted with Nomad's keyring, which is ready shortly after the leader is elected.
+    const body = JSON.stringify({ Path: "ready", Items: { now: "yes" } });
+    const isReady = async () => (await fetch(`${address}/v1/var/ready`, { method: "PUT", body })).ok;
+    await waitUntil(isReady, "Nomad accepts a variable", { ms: 60_000, everyMs: 300, retryErrors: true });
   });
   afterAll(async () => {
     if (agent.exitCode === null) {

@@ -13,7 +13,7 @@ let consul: ConsulDouble;
 let lease: WorkerLease;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
-  consul.put(OWNER, "nomad");
+  consul.set(OWNER, "nomad");
   lease = createWorkerLease(
     leaseAccess(connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => "")).sources,
     leaseCommandHints(production),
@@ -25,7 +25,7 @@ test("the holder is nobody, then Nomad while Nomad is the owner, then other when
   expect(await lease.holder()).toBeUndefined();
   consul.take("somebody", "a hand-made session");
   expect(await lease.holder()).toBe("nomad");
-  consul.put(OWNER, "nobody");
+  consul.set(OWNER, "nobody");
   expect(await lease.holder()).toBe("other");
 });
 
@@ -62,7 +62,7 @@ test("only the owner is set for a side that takes no lease; planted: a concurren
       ...sources,
       readKeys: () => sources.readKeys(),
       setOwner: () => {
-        consul.put(OWNER, "nobody");
+        consul.set(OWNER, "nobody");
         return Promise.resolve(false);
       },
     },

@@ -9,6 +9,7 @@ import { edited } from "../../environments/edit";
 import { pinned } from "../../jobs/worked-example";
 import { synthesizeStacks } from "../../stacks/synthesized";
 import { describeUnless, hasTerraform, TerraformFolder } from "./terraform";
+import { waitUntil } from "../../wait";
 
 const has = (program: string) => spawnSync(program, ["version"], { stdio: "ignore" }).status === 0;
 const folder = new TerraformFolder();
@@ -78,18 +79,8 @@ describeUnless(skipped, "cutover", () => {
       { stdio: "ignore" },
     );
     address = `http://127.0.0.1:${ports[0]}`;
-    for (let tries = 0; tries < 100; tries++) {
-      if (
-        (
-          await fetch(`${address}/v1/status/leader`)
-            .then((r) => r.text())
-            .catch(() => "")
-        ).length > 2
-      )
-        return;
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
-    throw new Error("the Consul agent of the test has no leader after 20 s");
+    const hasLeader = async () => (await (await fetch(`${address}/v1/status/leader`)).text()).length > 2;
+    await waitUntil(hasLeader, "Consul has a leader", { ms: 20_000, everyMs: 200, retryErrors: true });
   });
   afterAll(() => {
     agent.kill();
