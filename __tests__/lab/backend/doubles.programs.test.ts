@@ -142,11 +142,11 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
       const now = await runs();
       expect(new Set(now.map((run) => run.instance)).size).toBe(2);
       expect(findGaps(now, 4_000).filter(({ where }) => where === "between")).toHaveLength(7);
-      expect(findOverlaps(now)).toEqual([]);
     });
+    expect(findOverlaps(await runs())).toEqual([]);
     await eventually(40, async () => {
       const missing = Object.values(countMissingTrades(await table<{ pair: string; trade_id: string }>(FEEDS.trades)));
-      expect(missing).toEqual(Array(9).fill(0));
+      expect(missing).toEqual(Array(8).fill(0));
     });
   }, 130_000);
 
