@@ -15,7 +15,7 @@ import { environmentSchema, type Environment, type EnvironmentFile, type Environ
 import {
   environmentIdentity,
   recordEnvironmentUse,
-  sharedValueFindings,
+  findSharedValueConflicts,
   readUsedEnvironments,
   type EnvironmentIdentity,
 } from "./sharing";
@@ -200,7 +200,7 @@ function requireNothingShared(own: EnvironmentIdentity, names: readonly string[]
     const { data } = environmentSchema.safeParse(withDefaults(ENVIRONMENTS[name]), { jitless: true });
     return data ? [environmentIdentity(name, data)] : [];
   });
-  const findings = sharedValueFindings(own, [
+  const findings = findSharedValueConflicts(own, [
     ...others,
     ...readUsedEnvironments().filter(({ label }) => label !== own.label),
   ]);

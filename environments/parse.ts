@@ -1,7 +1,7 @@
 /** Validates the content of an environment file into a typed environment, and reports all errors at once. */
 import * as z from "zod";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
-import { runCrossChecks, type Finding } from "./schema/cross-checks";
+import { runCrossChecks, type ValidationFinding } from "./schema/cross-checks";
 import { formatPath, valueAt, type Path } from "./schema/paths";
 import { withDefaults } from "./with-defaults";
 
@@ -9,7 +9,7 @@ import { withDefaults } from "./with-defaults";
 export class EnvironmentError extends Error {
   constructor(
     readonly environment: string,
-    readonly findings: readonly Finding[],
+    readonly findings: readonly ValidationFinding[],
   ) {
     const lines = findings.map(
       (f) =>
@@ -54,7 +54,7 @@ function parseValidSections(input: unknown, invalidSections: Set<string>): Parti
   return Object.fromEntries(sections) as Partial<Environment>;
 }
 
-function issueToFindings(issue: z.core.$ZodIssue, input: unknown): Finding[] {
+function issueToFindings(issue: z.core.$ZodIssue, input: unknown): ValidationFinding[] {
   if (issue.code === "unrecognized_keys") {
     const known = knownKeys(issue.path, input);
     return issue.keys.map((key) => ({

@@ -88,7 +88,7 @@ export function findPlaceholderHosts(environment: object): Map<string, string> {
 /**
  * Groups placeholders by environment section. Returns each section's name with a comma-separated list of its fields.
  */
-export function groupBySection(values: readonly PlaceholderValue[]): [part: string, fields: string][] {
+export function groupPlaceholdersBySection(values: readonly PlaceholderValue[]): [part: string, fields: string][] {
   return [...new Set(values.map(sectionOf))].map((part) => [
     part,
     values
@@ -106,7 +106,7 @@ export function groupBySection(values: readonly PlaceholderValue[]): [part: stri
 export function requireNoClusterPlaceholders<T extends object>(environment: T, file: string): T {
   const placeholders = findPlaceholders(environment);
   if (!hasClusterPlaceholders(placeholders)) return environment;
-  const lines = groupBySection(placeholders).map(([part, fields]) => `  ${part}: ${fields}`);
+  const lines = groupPlaceholdersBySection(placeholders).map(([part, fields]) => `  ${part}: ${fields}`);
   throw new ProblemError(
     "worked-example",
     { file, paths: placeholders.map(({ path }) => path) },

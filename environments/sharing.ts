@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFi
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { DEFAULT_ENVIRONMENT, outputFolder } from "./output";
 import type { Environment } from "./schema";
-import type { Finding } from "./schema/cross-checks";
+import type { ValidationFinding } from "./schema/cross-checks";
 
 /** The names and paths that one environment must not share with any other. */
 export interface EnvironmentIdentity {
@@ -62,7 +62,10 @@ function canonicalPath(path: string): string {
 }
 
 /** Returns a finding for each value that an environment shares with another but that must be unique. */
-export function sharedValueFindings(one: EnvironmentIdentity, others: readonly EnvironmentIdentity[]): Finding[] {
+export function findSharedValueConflicts(
+  one: EnvironmentIdentity,
+  others: readonly EnvironmentIdentity[],
+): ValidationFinding[] {
   return others.flatMap((other) =>
     Object.entries(UNIQUE_FIELDS).flatMap(([path, [why, instead]]) => {
       const value = one.own[path];

@@ -45,7 +45,7 @@ const PUBLIC_ARGUMENT_HINTS = {
  * @param {{ source: string, tag: string, only?: string[], catalog?: { gold: string[], crypto: string[] }, apiBaseUrl?: string, platform?: string, prefix?: string, buildArgs?: Record<string, string> }} options
  * @throws Error that lists every invalid option
  */
-export function buildCommands({
+export function dockerBuildCommands({
   source,
   tag,
   only = Object.keys(APP_IMAGES),
@@ -173,15 +173,15 @@ async function buildBasesWithCa(names, caFile, { buildArgs = {}, platform }, rep
 
 /**
  * Builds the images, one after the other, and returns their names.
- * @param {Parameters<typeof buildCommands>[0] & { caFile?: string, report?: (line: string) => void }} options `report` gets the builds' output
+ * @param {Parameters<typeof dockerBuildCommands>[0] & { caFile?: string, report?: (line: string) => void }} options `report` gets the builds' output
  */
 export async function buildAppImages({ caFile, report = () => undefined, ...options }) {
   const only = options.only ?? Object.keys(APP_IMAGES);
   // Validate the options before building anything.
-  buildCommands(options);
+  dockerBuildCommands(options);
   const bases = caFile ? await buildBasesWithCa(only, caFile, options, report) : {};
   const built = [];
-  for (const { image, args } of buildCommands({ ...options, buildArgs: { ...options.buildArgs, ...bases } })) {
+  for (const { image, args } of dockerBuildCommands({ ...options, buildArgs: { ...options.buildArgs, ...bases } })) {
     const started = Date.now();
     await docker(args, report);
     report(`${image}  built in ${((Date.now() - started) / 1000).toFixed(1)} s`);
@@ -244,7 +244,7 @@ function parseOptions(argv) {
 if (process.argv[1] && import.meta.url === pathToFileURL(resolve(process.argv[1])).href) {
   try {
     const { dryRun, ...options } = parseOptions(process.argv.slice(2));
-    if (dryRun) for (const { args } of buildCommands(options)) console.log(JSON.stringify(["docker", ...args]));
+    if (dryRun) for (const { args } of dockerBuildCommands(options)) console.log(JSON.stringify(["docker", ...args]));
     else await buildAppImages({ ...options, report: (line) => console.log(line) });
   } catch (error) {
     console.error(error.message);

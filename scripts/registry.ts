@@ -9,41 +9,41 @@ import { dataCommand } from "./data/command";
 import { deployCommand } from "./deploy/command";
 import { initCommand } from "./deploy/init/command";
 import { whyCommand } from "./deploy/why/command";
-import { docsCommand, generatedPages, type PageSource } from "./build/docs/command";
+import { docsCommand, generateDocsPages, type DocsPageGenerator } from "./build/docs/command";
 import { diffCommand } from "./deploy/diff/command";
 import { waitUntilHealthy } from "./health/post-deploy-check";
 import { doctorCommand } from "./health/doctor/command";
 import { drillCommand } from "./drill/command";
 import { hcpCommand } from "./deploy/hcp/command";
 import { imagesCommand } from "./deploy/images/command";
-import { guardCommands } from "./systems/example-guard";
+import { addExampleEnvironmentGuard } from "./systems/example-guard";
 import { requireCheckout } from "./command/invocation";
-import { labCommand } from "./lab/command";
-import { leaseCommand } from "./worker/command";
+import { createLabCommand } from "./lab/command";
+import { createLeaseCommand } from "./worker/command";
 import { previewCommand } from "./deploy/preview/command";
 import { openCommand } from "./health/inside/open";
 import { logsAndExecCommands } from "./health/inside/command";
 import { statusCommand } from "./health/status/command";
 import { renderCommand } from "./build/render";
 import { reviewCommand } from "./deploy/review/command";
-import { authorityCommand, rotateCommand } from "./keys/rotation/command";
+import { caCertificateCommand, rotateCommand } from "./keys/rotation/command";
 import { kitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
-import { tradingCommand } from "./trading/command";
+import { createTradingCommand } from "./trading/command";
 import { migration } from "./migration/extension";
 
 /** An optional feature that adds commands and documentation pages, and can be removed as a unit. */
 interface Extension {
   readonly commands: (environment: () => Environment) => Command[];
   readonly dataCommands: (environment: () => Environment) => readonly Command[];
-  readonly pages: PageSource;
+  readonly pages: DocsPageGenerator;
 }
 
 const extensions: Extension[] = [];
 extensions.push(migration);
 
-export function renderDocs(program: Command): ReturnType<typeof generatedPages> {
-  return generatedPages(
+export function renderDocs(program: Command): ReturnType<typeof generateDocsPages> {
+  return generateDocsPages(
     program,
     extensions.map(({ pages }) => pages),
   );
@@ -56,7 +56,7 @@ export function createProgram(environment: () => Environment): Command {
     )
     .configureHelp({ subcommandTerm: (command) => command.name() })
     .version(version);
-  const [lab, docs, drill] = [labCommand(), docsCommand(() => renderDocs(program)), drillCommand()];
+  const [lab, docs, drill] = [createLabCommand(), docsCommand(() => renderDocs(program)), drillCommand()];
   for (const command of [lab, docs, ...drill.commands])
     command.hook("preAction", (_, action) => requireCheckout(action));
   for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
@@ -67,7 +67,7 @@ export function createProgram(environment: () => Environment): Command {
       doctorCommand(),
       deployCommand(environment, { checkHealth: waitUntilHealthy }),
     ],
-    "Stop and resume orders:": [tradingCommand(environment)],
+    "Stop and resume orders:": [createTradingCommand(environment)],
     "Check and troubleshoot:": [
       statusCommand(environment),
       whyCommand(environment),
@@ -80,7 +80,7 @@ export function createProgram(environment: () => Environment): Command {
     "Manage secrets and keys:": [
       secretsCommand(environment),
       rotateCommand(environment),
-      authorityCommand(environment),
+      caCertificateCommand(environment),
       kitCommand(environment),
     ],
     "Move data and the worker:": [
@@ -89,12 +89,12 @@ export function createProgram(environment: () => Environment): Command {
         extensions.flatMap(({ dataCommands }) => dataCommands(environment)),
       ),
       ...extensions.flatMap(({ commands }) => commands(environment)),
-      leaseCommand(environment),
+      createLeaseCommand(environment),
     ],
     "Rehearse and develop:": [lab, drill, reviewCommand(environment), renderCommand(environment), docs],
   };
   for (const [heading, commands] of Object.entries(groups))
     for (const command of commands) program.addCommand(command.helpGroup(heading));
   program.commandsGroup("Help:").helpCommand(true);
-  return guardCommands(program);
+  return addExampleEnvironmentGuard(program);
 }

@@ -1,5 +1,5 @@
 /** Formatting of command output. */
-import { wrapSentences, writeStderr, writeStdout } from "../../scripts/command/output";
+import { splitLongLinesBySentence, writeStderr, writeStdout } from "../../scripts/command/output";
 
 const { GVFX_ENV } = process.env;
 afterEach(() => {
@@ -56,5 +56,5 @@ describe("a reason is printed one sentence per line", () => {
       `${why.slice(0, -1)} v1.2 (e.g. gvfx data)`,
       `${why.slice(0, -1)} v1.2 (e.g. gvfx data)`,
     ],
-  ])("%s", (_, text, told) => expect(wrapSentences(text)).toBe(told));
+  ])("%s", (_, text, told) => expect(splitLongLinesBySentence(text)).toBe(told));
 });

@@ -1,6 +1,11 @@
 /** Adoption's scripts under a real shell, against doubles of the node and its former agent. */
 import { pollUntil } from "../../scripts/command/poll";
-import { formatAdoptionPlan, parseSurveys, surveyScript, type AdoptionPlan } from "../../scripts/deploy/adopt/plan";
+import {
+  formatAdoptionPlan,
+  parseNomadSurveys,
+  buildNomadSurveyScript,
+  type AdoptionPlan,
+} from "../../scripts/deploy/adopt/plan";
 import { FORMER_CONFIG, FormerAgentDouble, SERVERS } from "./former-agent-double";
 import { NodeDouble } from "./node-double";
 
@@ -16,9 +21,9 @@ function track<Node extends NodeDouble>(node: Node): Node {
 
 async function survey(node: NodeDouble): Promise<AdoptionPlan | undefined> {
   const { env } = node.cluster;
-  const { status, output } = await node.shell(surveyScript(env, "server-1", node.root));
+  const { status, output } = await node.shell(buildNomadSurveyScript(env, "server-1", node.root));
   expect(status).toBe(0);
-  return parseSurveys(env, { "server-1": output.split("\n") });
+  return parseNomadSurveys(env, { "server-1": output.split("\n") });
 }
 
 async function switched(node: FormerAgentDouble = track(new FormerAgentDouble())): Promise<FormerAgentDouble> {

@@ -1,6 +1,6 @@
 /** The wrapper that runs every command: output, exit codes and interrupts. */
 import { Command } from "commander";
-import { createActionFactory, type Handler, type CommandOptions } from "../../scripts/systems/command-context";
+import { createCommandActionFactory, type Handler, type CommandOptions } from "../../scripts/systems/command-context";
 import { runToCompletion } from "../../scripts/command/exit";
 import { UserError } from "../../scripts/command/errors";
 import { createProgram } from "../../scripts/registry";
@@ -19,7 +19,7 @@ async function run(handler: Handler<[]>, args: string[] = [], manners: CommandOp
   };
   const command = declareExitCodes(new Command("restore"), codes)
     .option("--json", "", false)
-    .action(createActionFactory(() => environment, io, manners)(handler));
+    .action(createCommandActionFactory(() => environment, io, manners)(handler));
   await parsed(command, args, io.logError);
   return { status: process.exitCode, written: written.join("\n"), complained: complained.join("\n") };
 }

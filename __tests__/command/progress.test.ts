@@ -1,12 +1,12 @@
-import { terminalProgress } from "../../scripts/command/progress";
+import { createTerminalProgress } from "../../scripts/command/progress";
 
 function written(isTTY: boolean): {
   text: () => string;
-  progress: ReturnType<typeof terminalProgress>;
+  progress: ReturnType<typeof createTerminalProgress>;
   later: (ms: number) => void;
 } {
   let [out, now] = ["", 0];
-  const progress = terminalProgress({ isTTY, columns: 80, write: (text) => (out += text) }, () => now);
+  const progress = createTerminalProgress({ isTTY, columns: 80, write: (text) => (out += text) }, () => now);
   return { text: () => out, progress, later: (ms) => void (now += ms) };
 }
 

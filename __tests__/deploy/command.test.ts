@@ -8,7 +8,7 @@ import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { deployCommand } from "../../scripts/deploy/command";
-import { reportRunWaits } from "../../scripts/systems/terraform/hcp-run-waits";
+import { createRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import { openClaims } from "../../scripts/procedure/open-claims";
@@ -231,7 +231,7 @@ test("Ctrl-C lets the current stack finish, and the next one does not start", as
 // The lines are those of Terraform 1.11: internal/cloud/backend_common.go and backend_plan.go.
 test("reports why a run in HCP Terraform is waiting, and where to check, each time Terraform does", async () => {
   const applying: World["applying"] = async (stack, say) => {
-    const waits = reportRunWaits(stack, say);
+    const waits = createRunWaitReasonLogger(stack, say);
     for (const line of [
       "Waiting for the plan to start...",
       "To view this run in a browser, visit:",

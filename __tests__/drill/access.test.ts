@@ -6,10 +6,10 @@ import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { tailnetPolicy } from "../../constructs/tailnet/policy";
 import { drillCommand } from "../../scripts/drill/command";
 import { loadEnvironment } from "../../environments/load";
-import { planAttempts, portsToTest } from "../../scripts/drill/access/attempts";
+import { planConnectionAttempts, portsToTest } from "../../scripts/drill/access/attempts";
 import { findReachableTargets } from "../../scripts/drill/access/connections";
 import { run } from "../../scripts/systems/run";
-import type { ProbeHost } from "../../scripts/systems/connection";
+import type { NetworkProbeHost } from "../../scripts/systems/connection";
 import { expectTranscript } from "../command/transcript";
 import { parsed } from "../command/parsed";
 import { PRODUCTION } from "../tailnet/stack";
@@ -17,7 +17,7 @@ import { PRODUCTION } from "../tailnet/stack";
 const policy = tailnetPolicy(PRODUCTION);
 const machines = tailnetMachines(PRODUCTION);
 const granted = (known: readonly string[], address = ""): string[] =>
-  planAttempts(policy, { name: "one", address, known }, machines)
+  planConnectionAttempts(policy, { name: "one", address, known }, machines)
     .filter((attempt) => attempt.granted)
     .map(({ to, port }) => `${to.name}:${port}`);
 
@@ -40,7 +40,7 @@ test("a machine has the grants of all its tags, and only the data node exposes t
 
 test("skips connections between foreign machines, and also probes ports that no grant covers", () => {
   const consul = machines.find(({ name }) => name === "consul-1")!;
-  expect(new Set(planAttempts(policy, consul, machines).map(({ to }) => to.name))).toEqual(
+  expect(new Set(planConnectionAttempts(policy, consul, machines).map(({ to }) => to.name))).toEqual(
     new Set(["server-1", "server-2", "legacy"]),
   );
   expect(portsToTest(policy)).toEqual(expect.arrayContaining([9, 22, 20_000, 32_000]));
@@ -48,7 +48,7 @@ test("skips connections between foreign machines, and also probes ports that no 
 
 describe("the command", () => {
   /** Returns a probe host that reaches exactly the targets in `reached`. */
-  const vantage = (name: string, known: string, reached: readonly string[]): ProbeHost => ({
+  const vantage = (name: string, known: string, reached: readonly string[]): NetworkProbeHost => ({
     name,
     address: "",
     known: [known],
@@ -57,7 +57,7 @@ describe("the command", () => {
         reached.includes(target) ? `reached ${target}` : `silent ${target}`,
       ),
   });
-  async function call(name: string, probeHosts: readonly ProbeHost[]) {
+  async function call(name: string, probeHosts: readonly NetworkProbeHost[]) {
     const [written, complained]: string[][] = [[], []];
     const before = process.exitCode;
     const command = drillCommand({
@@ -111,7 +111,7 @@ describe("the command", () => {
 
 describe("connections", () => {
   const none = new AbortController().signal;
-  const here: ProbeHost = {
+  const here: NetworkProbeHost = {
     name: "here",
     address: "",
     known: [],

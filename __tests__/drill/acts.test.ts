@@ -6,16 +6,16 @@ import { setTimeout as pause } from "node:timers/promises";
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
-import { plainWorkerJob } from "../../scripts/drill/job-variants";
+import { buildLeaselessWorkerJob } from "../../scripts/drill/job-variants";
 import { LabOperatorActions } from "../../scripts/drill/lab-actions";
-import { LabFaults } from "../../scripts/drill/lab-faults";
+import { LabFaultInjector } from "../../scripts/drill/lab-faults";
 import type { NomadOperator, RegisteredJob } from "../../scripts/systems/nomad/operator";
 import { Interrupted } from "../../scripts/command/errors";
 import { runCleanupSteps } from "../../scripts/drill/cleanup";
 import { WorkerJobs } from "../../scripts/drill/worker-jobs";
 import { FaultInjector } from "../../scripts/lab/break/fault-injector";
 import { FaultLedger } from "../../scripts/lab/break/ledger";
-import { labMachines } from "../../scripts/systems/lab/machines";
+import { listLabMachines } from "../../scripts/systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../../scripts/systems/nomad/client";
 import { problem } from "../command/problem";
 import { EngineDouble } from "../lab/commands/engine-double";
@@ -24,7 +24,7 @@ import { UnexpectedResponse } from "../../scripts/systems/http";
 
 const env = loadEnvironment("lab");
 const lab = env.lab!;
-const machines = labMachines(env, lab);
+const machines = listLabMachines(env, lab);
 const server1 = machines[0];
 const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;
 const CONTAINERS = ["worker-aaaaaaaa-1", "worker-bbbbbbbb-2"];
@@ -34,7 +34,7 @@ const INIT = "  90 /sbin/docker-init -- bun";
 class Setting {
   readonly done: string[] = [];
   readonly registered = new Map<string, RegisteredJob>(
-    [worker, plainWorkerJob(worker, env, "server-1")].map((job) => [job.ID, job]),
+    [worker, buildLeaselessWorkerJob(worker, env, "server-1")].map((job) => [job.ID, job]),
   );
   readonly engine = new EngineDouble(machines.map(({ container }) => container));
   readonly marks: string[] = [];
@@ -113,7 +113,7 @@ class Setting {
     1_700_000_000_000 +
     1_000 * Number(this.engine.calls.flatMap((call) => /aaaaaaaa-1.*echo '(.*?)'/.exec(call)?.[1] ?? []).at(-1) ?? 0);
   nomadLeader = "witness";
-  readonly faults: LabFaults;
+  readonly faults: LabFaultInjector;
 
   constructor() {
     this.engine.inside(server1.container).place(CONTAINERS);
@@ -125,7 +125,7 @@ class Setting {
       jobs: { allocations: this.client.allocations.bind(this.client), restartAllocation: async () => undefined },
       ledger: this.ledger,
     });
-    this.faults = new LabFaults(breaker, this.engine, this.jobs, {
+    this.faults = new LabFaultInjector(breaker, this.engine, this.jobs, {
       workerNode: () => server1,
       nomadLeader: async () => this.nomadLeader,
       consulLeader: async () => machines.find(({ name }) => name === "consul-2")!,

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import {
   measureShutdownTimes,
-  computeMargins,
+  computeTimingMargins,
   measureReplacementTimes,
   measureTakeoverTimes,
 } from "../../scripts/drill/analysis-margins";
-import type { CaseRun, LeasePhase, RunningInterval } from "../../scripts/drill/result";
+import type { DrillCaseRun, LeasePhase, WorkerRunningInterval } from "../../scripts/drill/result";
 import { exampleReport } from "./report-example";
 
 const phase = (
@@ -15,7 +15,7 @@ const phase = (
   reason: string | null = null,
   allocation = `on-${node}`,
 ): LeasePhase => ({ at, node, allocation, phase: name, reason });
-const ran = (node: string, from: number, to: number): RunningInterval => ({
+const ran = (node: string, from: number, to: number): WorkerRunningInterval => ({
   policy: "lease",
   instance: `${node}-${from}`,
   node,
@@ -24,7 +24,7 @@ const ran = (node: string, from: number, to: number): RunningInterval => ({
   ticks: Math.floor((to - from) / 100) + 1,
 });
 const [example] = exampleReport().runs;
-const run = (more: Partial<CaseRun>): CaseRun => ({
+const run = (more: Partial<DrillCaseRun>): DrillCaseRun => ({
   ...example,
   from: 0,
   to: 60_000,
@@ -202,7 +202,7 @@ test("a replacement is an allocation that did not exist before the fault", () =>
 
 describe("margins of a report", () => {
   test("give the longest sample, the bound and the sample count", () => {
-    const margins = computeMargins(exampleReport());
+    const margins = computeTimingMargins(exampleReport());
     expect(margins).toEqual({
       "hand-over": { measuredMs: 2_080, of: 5_000, samples: 3 },
       "node-lost": { measuredMs: 38_730, of: 45_000, samples: 12 },
@@ -217,8 +217,10 @@ describe("margins of a report", () => {
   test("take no sample from an aborted run, and are omitted for an unknown bound", () => {
     const report = exampleReport();
     const broken = { ...report, runs: report.runs.map((it) => ({ ...it, error: "no answer" })) };
-    expect(computeMargins(broken)).toEqual({});
+    expect(computeTimingMargins(broken)).toEqual({});
     const { "lease.deadAfter": _, ...values } = report.settings.values;
-    expect(computeMargins({ ...report, settings: { ...report.settings, values } })).not.toHaveProperty("dead-after");
+    expect(computeTimingMargins({ ...report, settings: { ...report.settings, values } })).not.toHaveProperty(
+      "dead-after",
+    );
   });
 });

@@ -3,7 +3,7 @@ import {
   countMissingRuns,
   worstAndMedian,
   summarizeCases,
-  drillVerdict as verdict,
+  computeDrillVerdict as verdict,
 } from "../../scripts/drill/analysis-summary";
 import type { DrillReport } from "../../scripts/drill/result";
 import { exampleReport } from "./report-example";

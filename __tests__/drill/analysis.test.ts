@@ -1,7 +1,7 @@
 import fc from "../properties";
 import {
   firstDisruptionTime,
-  measurePolicy,
+  measureWorkerPolicy,
   findWorkerOverlaps,
   findWorkerGaps,
   type RunObservations,
@@ -10,37 +10,47 @@ import {
   findGaps,
   longestInterval,
   findOverlaps,
-  totalLength,
+  totalIntervalLength,
   clipToWindow,
-  type InstanceInterval,
+  type WorkerInstanceInterval,
 } from "../../scripts/drill/analysis-intervals";
-import { parseTicks, groupTicksIntoIntervals, type Tick } from "../../scripts/drill/analysis-ticks";
-import { FROZEN_AFTER_MS, MAX_STALL_MS, TICK_MS, type Policy, type RunningInterval } from "../../scripts/drill/result";
+import {
+  parseHeartbeatTicks,
+  groupTicksIntoIntervals,
+  type WorkerHeartbeatTick,
+} from "../../scripts/drill/analysis-ticks";
+import {
+  WORKER_FROZEN_AFTER_MS,
+  MAX_WORKER_STALL_MS,
+  HEARTBEAT_TICK_MS,
+  type WorkerJobPolicy,
+  type WorkerRunningInterval,
+} from "../../scripts/drill/result";
 
 /** Ticks of one instance, every 100 ms, the last one included. */
-const ticking = (instance: string, from: number, to: number): Tick[] =>
-  Array.from({ length: Math.floor((to - from) / TICK_MS) + 1 }, (_, seq) => ({
+const ticking = (instance: string, from: number, to: number): WorkerHeartbeatTick[] =>
+  Array.from({ length: Math.floor((to - from) / HEARTBEAT_TICK_MS) + 1 }, (_, seq) => ({
     seq,
-    at: from + seq * TICK_MS,
-    wall: 1_700_000_000_000 + from + seq * TICK_MS,
+    at: from + seq * HEARTBEAT_TICK_MS,
+    wall: 1_700_000_000_000 + from + seq * HEARTBEAT_TICK_MS,
     instance,
   }));
 const ran = (
   instance: string,
   from: number,
   to: number,
-  policy: Policy = "lease",
+  policy: WorkerJobPolicy = "lease",
   node = "server-1",
-): RunningInterval => ({
+): WorkerRunningInterval => ({
   policy,
   instance,
   node,
   from,
   to,
-  ticks: Math.floor((to - from) / TICK_MS) + 1,
+  ticks: Math.floor((to - from) / HEARTBEAT_TICK_MS) + 1,
 });
-const held = (instance: string, from: number, to: number): InstanceInterval => ({ instance, from, to });
-const run = (stretches: readonly RunningInterval[], more: Partial<RunObservations> = {}): RunObservations => ({
+const held = (instance: string, from: number, to: number): WorkerInstanceInterval => ({ instance, from, to });
+const run = (stretches: readonly WorkerRunningInterval[], more: Partial<RunObservations> = {}): RunObservations => ({
   from: 0,
   to: 10_000,
   events: [],
@@ -51,7 +61,7 @@ const run = (stretches: readonly RunningInterval[], more: Partial<RunObservation
 
 /** Brute-force reference that checks every millisecond instead of interval boundaries. */
 const everyMs = (
-  times: readonly InstanceInterval[],
+  times: readonly WorkerInstanceInterval[],
   from: number,
   to: number,
 ): { readonly twoOrMore: number; readonly longestNone: number } => {
@@ -76,7 +86,7 @@ const someTimes = fc.array(
 
 describe("ticks", () => {
   test("are parsed; a killed worker's partial line is ignored, even if it looks valid", () => {
-    const { ticks, unreadable } = parseTicks(
+    const { ticks, unreadable } = parseHeartbeatTicks(
       "1 1000 1700000000000 host-7-ab\n2 1100.25 1700000000100 host-7-ab\nrubbish\n\n3 12",
     );
     expect(ticks).toEqual([
@@ -84,7 +94,7 @@ describe("ticks", () => {
       { seq: 2, at: 1100.25, wall: 1_700_000_000_100, instance: "host-7-ab" },
     ]);
     expect(unreadable).toEqual(["rubbish", "3 12"]);
-    expect(parseTicks("3 1200 1700000000200 host-7-a").ticks).toEqual([]);
+    expect(parseHeartbeatTicks("3 1200 1700000000200 host-7-a").ticks).toEqual([]);
   });
 
   test("one stretch per instance, for lines in any order, regardless of the wall clock", () => {
@@ -102,13 +112,13 @@ describe("ticks", () => {
     expect(
       groupTicksIntoIntervals("lease", "server-1", [
         ...ticking("a", 0, 400),
-        ...ticking("a", 400 + FROZEN_AFTER_MS, 1_200),
+        ...ticking("a", 400 + WORKER_FROZEN_AFTER_MS, 1_200),
       ]),
     ).toHaveLength(1);
     expect(
       groupTicksIntoIntervals("lease", "server-1", [
         ...ticking("a", 0, 400),
-        ...ticking("a", 401 + FROZEN_AFTER_MS, 1_301),
+        ...ticking("a", 401 + WORKER_FROZEN_AFTER_MS, 1_301),
       ]),
     ).toEqual([ran("a", 0, 400), ran("a", 901, 1_301)]);
   });
@@ -130,7 +140,7 @@ describe("ticks", () => {
             .filter((tick) => tick.instance === instance && tick.at >= from && tick.at <= to)
             .map(({ at }) => at)
             .sort((a, b) => a - b);
-          own.slice(1).forEach((at, index) => expect(at - own[index]).toBeLessThanOrEqual(FROZEN_AFTER_MS));
+          own.slice(1).forEach((at, index) => expect(at - own[index]).toBeLessThanOrEqual(WORKER_FROZEN_AFTER_MS));
         }
       }),
     );
@@ -147,8 +157,8 @@ describe("overlaps and gaps", () => {
           times.filter((time) => time.to > time.from),
           window,
         );
-        expect(totalLength(findOverlaps(clipToWindow(times, window)))).toBe(brute.twoOrMore);
-        expect(longestInterval(gaps) ? totalLength([longestInterval(gaps)!]) : 0).toBe(brute.longestNone);
+        expect(totalIntervalLength(findOverlaps(clipToWindow(times, window)))).toBe(brute.twoOrMore);
+        expect(longestInterval(gaps) ? totalIntervalLength([longestInterval(gaps)!]) : 0).toBe(brute.longestNone);
       }),
       { numRuns: 500 },
     );
@@ -193,14 +203,14 @@ describe("measures of a run", () => {
       "server-1",
       [0, 700, 1_400, 2_100].flatMap((at) => [...ticking("a", at, at), ...ticking("b", at + 350, at + 350)]),
     );
-    expect(measurePolicy("lease", run(stretches))).toMatchObject({ overlapMs: 0, overlapAtMostMs: 1_851 });
+    expect(measureWorkerPolicy("lease", run(stretches))).toMatchObject({ overlapMs: 0, overlapAtMostMs: 1_851 });
     // A worker that a case froze does not count as running meanwhile.
-    const frozen = [ran("a", 0, 1_000), ran("a", 41_000, 41_000 + TICK_MS), ran("b", 33_000, 40_000)];
-    expect(measurePolicy("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
+    const frozen = [ran("a", 0, 1_000), ran("a", 41_000, 41_000 + HEARTBEAT_TICK_MS), ran("b", 33_000, 40_000)];
+    expect(measureWorkerPolicy("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
   });
 
   test("a take-over after a kill: no overlap, the gap, one start", () => {
-    const measured = measurePolicy(
+    const measured = measureWorkerPolicy(
       "lease",
       run([ran("a", -3_000, 2_000), ran("b", 6_500, 12_000)], {
         events: [{ at: 2_050, kind: "fault", what: "killed" }],
@@ -219,15 +229,15 @@ describe("measures of a run", () => {
 
   test("an overlap counts only within the run, and its upper bound is one tick longer", () => {
     const stretches = [ran("a", 0, 4_000), ran("b", 3_000, 12_000, "lease", "server-2")];
-    expect(measurePolicy("lease", run(stretches))).toMatchObject({
+    expect(measureWorkerPolicy("lease", run(stretches))).toMatchObject({
       overlapMs: 1_000,
-      overlapAtMostMs: 1_000 + TICK_MS,
+      overlapAtMostMs: 1_000 + HEARTBEAT_TICK_MS,
       longestGapMs: 0,
       starts: 1,
       undisturbed: false,
       downForMs: 0,
     });
-    expect(measurePolicy("lease", run(stretches, { from: 3_500 }))).toMatchObject({ overlapMs: 500 });
+    expect(measureWorkerPolicy("lease", run(stretches, { from: 3_500 }))).toMatchObject({ overlapMs: 500 });
     expect(findWorkerOverlaps("lease", run(stretches))).toEqual([{ from: 3_000, to: 4_000, instances: ["a", "b"] }]);
   });
 
@@ -236,11 +246,11 @@ describe("measures of a run", () => {
       ...groupTicksIntoIntervals("lease", "server-1", ticking("a", 0, 10_000)),
       ...groupTicksIntoIntervals("lease", "server-2", ticking("b", 5_050, 5_050)),
     ];
-    expect(measurePolicy("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
+    expect(measureWorkerPolicy("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
   });
 
   test("a handover within less than a tick is a possible overlap, not a certain one", () => {
-    expect(measurePolicy("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
+    expect(measureWorkerPolicy("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
       overlapMs: 0,
       overlapAtMostMs: 60,
       longestGapMs: 40,
@@ -252,27 +262,38 @@ describe("measures of a run", () => {
       ...ticking("a", 0, 3_000),
       ...ticking("a", 8_000, 10_000),
     ]);
-    expect(measurePolicy("lease", run(frozen))).toMatchObject({ longestGapMs: 5_000, starts: 0, undisturbed: false });
-    expect(measurePolicy("lease", run([...frozen, ran("b", 4_000, 7_000)]))).toMatchObject({
+    expect(measureWorkerPolicy("lease", run(frozen))).toMatchObject({
+      longestGapMs: 5_000,
+      starts: 0,
+      undisturbed: false,
+    });
+    expect(measureWorkerPolicy("lease", run([...frozen, ran("b", 4_000, 7_000)]))).toMatchObject({
       overlapMs: 0,
       longestGapMs: 1_000,
       starts: 1,
     });
-    expect(measurePolicy("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
+    expect(measureWorkerPolicy("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
   });
 
   test("a worker delayed by load is undisturbed; one that stalls longer, or is replaced immediately, is disturbed", () => {
-    const paused = (ms: number): RunningInterval[] => [ran("a", 0, 4_000), ran("a", 4_000 + ms, 10_000)];
-    expect(measurePolicy("lease", run(paused(603)))).toMatchObject({ undisturbed: true, longestGapMs: 603, starts: 0 });
-    expect(measurePolicy("lease", run(paused(MAX_STALL_MS + 1)))).toMatchObject({ undisturbed: false });
-    expect(measurePolicy("lease", run([ran("a", 0, 4_000), ran("b", 4_100, 10_000)]))).toMatchObject({
+    const paused = (ms: number): WorkerRunningInterval[] => [ran("a", 0, 4_000), ran("a", 4_000 + ms, 10_000)];
+    expect(measureWorkerPolicy("lease", run(paused(603)))).toMatchObject({
+      undisturbed: true,
+      longestGapMs: 603,
+      starts: 0,
+    });
+    expect(measureWorkerPolicy("lease", run(paused(MAX_WORKER_STALL_MS + 1)))).toMatchObject({ undisturbed: false });
+    expect(measureWorkerPolicy("lease", run([ran("a", 0, 4_000), ran("b", 4_100, 10_000)]))).toMatchObject({
       undisturbed: false,
       starts: 1,
     });
   });
 
   test("one worker from end to end is undisturbed, though the run begins and ends between its ticks", () => {
-    const measured = measurePolicy("lease", run(groupTicksIntoIntervals("lease", "server-1", ticking("a", 60, 9_960))));
+    const measured = measureWorkerPolicy(
+      "lease",
+      run(groupTicksIntoIntervals("lease", "server-1", ticking("a", 60, 9_960))),
+    );
     expect(measured).toEqual({
       overlapMs: 0,
       overlapAtMostMs: 0,
@@ -287,9 +308,12 @@ describe("measures of a run", () => {
 
   test("a worker that is missing at the end has unbounded downtime", () => {
     expect(
-      measurePolicy("lease", run([ran("a", 0, 5_000)], { events: [{ at: 4_900, kind: "fault", what: "killed" }] })),
+      measureWorkerPolicy(
+        "lease",
+        run([ran("a", 0, 5_000)], { events: [{ at: 4_900, kind: "fault", what: "killed" }] }),
+      ),
     ).toMatchObject({ longestGapMs: 5_000, downForMs: null });
-    expect(measurePolicy("lease", run([]))).toMatchObject({
+    expect(measureWorkerPolicy("lease", run([]))).toMatchObject({
       longestGapMs: 10_000,
       downForMs: null,
       undisturbed: false,
@@ -297,12 +321,15 @@ describe("measures of a run", () => {
   });
 
   test("a stall at the end is a gap; only a longer pause means that no worker runs", () => {
-    expect(measurePolicy("lease", run([ran("a", 0, 9_000)]))).toMatchObject({ longestGapMs: 1_000, downForMs: 10_000 });
-    expect(measurePolicy("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
+    expect(measureWorkerPolicy("lease", run([ran("a", 0, 9_000)]))).toMatchObject({
+      longestGapMs: 1_000,
+      downForMs: 10_000,
+    });
+    expect(measureWorkerPolicy("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
   });
 
   test("downtime lasts until a worker keeps running; a short-lived one does not end it", () => {
-    const measured = measurePolicy(
+    const measured = measureWorkerPolicy(
       "lease",
       run([ran("a", 0, 2_000), ran("b", 3_000, 4_000), ran("c", 7_000, 10_000)], {
         events: [{ at: 1_900, kind: "fault", what: "killed" }],
@@ -313,7 +340,7 @@ describe("measures of a run", () => {
 
   test("a gap before the fault counts as a gap, but is not attributed to the fault", () => {
     expect(
-      measurePolicy(
+      measureWorkerPolicy(
         "lease",
         run([ran("a", 0, 1_000), ran("b", 2_000, 10_000)], { events: [{ at: 5_000, kind: "fault", what: "killed" }] }),
       ),
@@ -322,19 +349,19 @@ describe("measures of a run", () => {
 
   test("the policies are measured independently", () => {
     const both = run([ran("a", 0, 10_000), ran("b", 0, 10_000, "plain"), ran("c", 2_000, 3_000, "plain")]);
-    expect(measurePolicy("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
-    expect(measurePolicy("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
+    expect(measureWorkerPolicy("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
+    expect(measureWorkerPolicy("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
   });
 
   test("connections overlap only while both are active, so one that was cut off and never closed does not", () => {
     const cut = { policy: "lease", instance: "a", from: 0, heardAt: 3_000, closedAt: null } as const;
     const next = { policy: "lease", instance: "b", from: 4_000, heardAt: 10_000, closedAt: null } as const;
-    expect(measurePolicy("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
-    expect(measurePolicy("lease", run([], { connections: [cut, { ...next, from: 2_500 }] })).connectionOverlapMs).toBe(
-      500,
-    );
+    expect(measureWorkerPolicy("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
     expect(
-      measurePolicy("lease", run([], { connections: [cut, { ...next, instance: "a", from: 2_500 }] }))
+      measureWorkerPolicy("lease", run([], { connections: [cut, { ...next, from: 2_500 }] })).connectionOverlapMs,
+    ).toBe(500);
+    expect(
+      measureWorkerPolicy("lease", run([], { connections: [cut, { ...next, instance: "a", from: 2_500 }] }))
         .connectionOverlapMs,
     ).toBe(0);
   });

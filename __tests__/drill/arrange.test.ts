@@ -4,7 +4,7 @@ import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
 import { setUpCase, type CaseSetupContext } from "../../scripts/drill/case-setup";
-import { hasMovableClock, plainWorkerJob } from "../../scripts/drill/job-variants";
+import { hasFakeWallClock, buildLeaselessWorkerJob } from "../../scripts/drill/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
 import type { RunningWorker } from "../../scripts/drill/drill-lab";
 import type { NomadAllocation } from "../../scripts/systems/nomad/client";
@@ -42,7 +42,7 @@ class StageDouble implements CaseSetupContext {
     leased: async () => this.leased,
     placePlain: async (node: string) => {
       this.done.push(`place ${node}`);
-      this.plain = plainWorkerJob(worker, env, node);
+      this.plain = buildLeaselessWorkerJob(worker, env, node);
       this.restarts = 0;
       this.move("plain", node);
     },
@@ -122,9 +122,9 @@ test("the worker is moved off the data node, which is eligible again afterwards"
 test("an adjustable clock is deployed to both workers; the next case gets the original plain worker", async () => {
   const stage = new StageDouble();
   await setUpCase({ movableClock: true }, stage);
-  expect([hasMovableClock(stage.leased), hasMovableClock(stage.plain!)]).toEqual([true, true]);
+  expect([hasFakeWallClock(stage.leased), hasFakeWallClock(stage.plain!)]).toEqual([true, true]);
   await setUpCase({}, stage);
-  expect(hasMovableClock(stage.plain!)).toBe(false);
+  expect(hasFakeWallClock(stage.plain!)).toBe(false);
 });
 
 test("an unhealthy lab, or a worker that does not move, fails with the reason", async () => {

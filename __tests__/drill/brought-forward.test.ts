@@ -1,9 +1,9 @@
 /** Which runs of a drill stay valid when it resumes with other settings. */
-import { carryOverValidRuns, mayLoseLeader, withoutRunsOf } from "../../scripts/drill/resume";
-import { CASES, findCasesById } from "../../scripts/drill/cases";
-import { drillRecord } from "../../scripts/drill/report/json";
-import { drillSummary } from "../../scripts/drill/report/markdown";
-import { drillPage } from "../../scripts/drill/report/page";
+import { carryOverValidRuns, mayLoseNomadLeader, withoutRunsOfCases } from "../../scripts/drill/resume";
+import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
+import { summarizeDrillReport } from "../../scripts/drill/report/json";
+import { renderDrillSummary } from "../../scripts/drill/report/markdown";
+import { renderDrillReportPage } from "../../scripts/drill/report/page";
 import type { DrillReport } from "../../scripts/drill/result";
 import { exampleReport } from "./report-example";
 
@@ -65,9 +65,9 @@ test("runs that depend on a changed value are removed for repetition; the others
     },
   ]);
   const told = /^3 .*`aaaa`.*`nomad\.failoverHeartbeatTtl` .*33s.*: `node-killed` \(1, 2\), `redeploy` \(1\)\.$/m.exec(
-    drillSummary(drillRecord(report)),
+    renderDrillSummary(summarizeDrillReport(report)),
   );
-  expect(drillPage(report)).toContain(told![0].replaceAll("`", ""));
+  expect(renderDrillReportPage(report)).toContain(told![0].replaceAll("`", ""));
 });
 
 test("after two resumes each run keeps its original commit and values, unless it is repeated", () => {
@@ -103,7 +103,7 @@ test("a value that affects every case prevents resuming, and each is listed with
 });
 
 test("identifies the cases that may lose Nomad's leader", () => {
-  expect(CASES.filter(mayLoseLeader).map(({ id }) => id)).toEqual([
+  expect(DRILL_CASES.filter(mayLoseNomadLeader).map(({ id }) => id)).toEqual([
     "node-killed-leader",
     "leader-silent",
     "cut-short",
@@ -113,14 +113,16 @@ test("identifies the cases that may lose Nomad's leader", () => {
     "agent-killed",
   ]);
   expect(
-    findCasesById(["node-killed", "partition-300", "nomad-cut", "container-paused", "consul-down"]).some(mayLoseLeader),
+    findCasesById(["node-killed", "partition-300", "nomad-cut", "container-paused", "consul-down"]).some(
+      mayLoseNomadLeader,
+    ),
   ).toBe(false);
 });
 
 test("a case's runs are repeated on request, whatever their earlier result", () => {
-  expect(withoutRunsOf(begun, [])).toBe(begun);
+  expect(withoutRunsOfCases(begun, [])).toBe(begun);
   const once = carryOverValidRuns(begun, under({}));
-  const without = withoutRunsOf(once, findCasesById(["node-killed"]));
+  const without = withoutRunsOfCases(once, findCasesById(["node-killed"]));
   expect(order(without)).toEqual(["node-killed-leader 1", "redeploy 1"]);
   expect(without.earlier).toEqual([
     {

@@ -1,21 +1,21 @@
 /** Checks the table of cases against the drill's requirements. */
 import type { CaseStep } from "../../scripts/drill/case";
-import { CASES, findCasesById } from "../../scripts/drill/cases";
+import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
 
-const of = (id: string) => CASES.find((it) => it.id === id)!;
+const of = (id: string) => DRILL_CASES.find((it) => it.id === id)!;
 
 test("ids are unique, and mention the leader when the case loses it", () => {
-  expect(new Set(CASES.map(({ id }) => id)).size).toBe(CASES.length);
+  expect(new Set(DRILL_CASES.map(({ id }) => id)).size).toBe(DRILL_CASES.length);
   expect(
-    CASES.filter(({ given, expect: { bound } }) => bound === "node-lost" && given?.leader === "worker-node").every(
-      ({ id }) => id.includes("leader"),
-    ),
+    DRILL_CASES.filter(
+      ({ given, expect: { bound } }) => bound === "node-lost" && given?.leader === "worker-node",
+    ).every(({ id }) => id.includes("leader")),
   ).toBe(true);
 });
 
 test("two workers are allowed only when a whole node is paused", () => {
   expect(
-    CASES.filter(({ expect: { overlap } }) => overlap).map(({ id, expect: { overlap } }) => [
+    DRILL_CASES.filter(({ expect: { overlap } }) => overlap).map(({ id, expect: { overlap } }) => [
       id,
       overlap!.milliseconds,
     ]),
@@ -41,7 +41,7 @@ test("a lost node is replaced within 45 s, a planned hand-over takes 5 s at most
 });
 
 test("harmless cases expect no disruption, and forbidden ones expect Nomad's refusal", () => {
-  const ids = (which: "undisturbed" | "refused") => CASES.filter((it) => it.expect[which]).map(({ id }) => id);
+  const ids = (which: "undisturbed" | "refused") => DRILL_CASES.filter((it) => it.expect[which]).map(({ id }) => id);
   expect(ids("undisturbed")).toEqual([
     "cut-short",
     "agent-killed",
@@ -61,7 +61,7 @@ test("the harmless partition is shorter than Nomad's heartbeat grace and the lea
 
 test("faults that do not disturb the worker are confirmed at the exchange, or by the case's own check (acts.test)", () => {
   expect(
-    CASES.filter(({ expect: { silentFor } }) => silentFor).map(({ id, expect: { silentFor } }) => [
+    DRILL_CASES.filter(({ expect: { silentFor } }) => silentFor).map(({ id, expect: { silentFor } }) => [
       id,
       silentFor!.seconds,
     ]),
@@ -69,7 +69,7 @@ test("faults that do not disturb the worker are confirmed at the exchange, or by
 });
 
 test("a case's fixed waits total at most a minute, unless it is marked long", () => {
-  const fixed = (steps: (typeof CASES)[number]["steps"]) =>
+  const fixed = (steps: (typeof DRILL_CASES)[number]["steps"]) =>
     steps.reduce(
       (sum, step) =>
         sum +
@@ -81,7 +81,7 @@ test("a case's fixed waits total at most a minute, unless it is marked long", ()
       0,
     );
   expect(
-    CASES.filter(({ long, steps }) => !long && fixed(steps) > 45).map(({ id, steps }) => [id, fixed(steps)]),
+    DRILL_CASES.filter(({ long, steps }) => !long && fixed(steps) > 45).map(({ id, steps }) => [id, fixed(steps)]),
   ).toEqual([
     ["node-paused", 60],
     ["consul-down", 60],
@@ -89,7 +89,7 @@ test("a case's fixed waits total at most a minute, unless it is marked long", ()
 });
 
 test("the end-to-end tests use a subset", () =>
-  expect(CASES.filter(({ smoke }) => smoke).map(({ id }) => id)).toEqual([
+  expect(DRILL_CASES.filter(({ smoke }) => smoke).map(({ id }) => id)).toEqual([
     "node-killed",
     "cut-short",
     "partition-30",
@@ -109,7 +109,7 @@ test("a case that limits the gap, and stops every task of the worker's node, spa
       : "fault" in step &&
         (step.fault === "kill-engine" ||
           ("at" in step && step.at === "worker-node" && ["kill", "pause", "partition"].includes(step.fault)));
-  const limited = CASES.filter(({ steps, expect: { gap } }) => gap && steps.some(stopsAllTasks));
+  const limited = DRILL_CASES.filter(({ steps, expect: { gap } }) => gap && steps.some(stopsAllTasks));
   expect(limited.map(({ id }) => id)).toContain("engine-killed");
   expect(limited.filter(({ given }) => !given?.awayFromData).map(({ id }) => id)).toEqual([]);
 });

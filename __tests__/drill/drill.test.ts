@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync, existsSync, readFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../environments/load";
-import { CASES, findCasesById } from "../../scripts/drill/cases";
+import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
 import { drillCommand } from "../../scripts/drill/command";
 import { runDrill } from "../../scripts/drill/drill";
-import { drillProgress } from "../../scripts/drill/progress";
+import { createDrillProgressDisplay } from "../../scripts/drill/progress";
 import { hasRunPassed, type DrillReport } from "../../scripts/drill/result";
 import { ResultFolder } from "../../scripts/drill/result-folder";
 import { runSingletonDrill } from "../../scripts/drill/singleton";
@@ -29,7 +29,11 @@ const empty: DrillReport = {
 function drill(scene: SceneDouble, begun = empty) {
   const kept: DrillReport[] = [];
   const lines: string[] = [];
-  const progress = drillProgress({ terminal: false, write: (line) => lines.push(line), clock: () => scene.time });
+  const progress = createDrillProgressDisplay({
+    terminal: false,
+    write: (line) => lines.push(line),
+    clock: () => scene.time,
+  });
   return {
     kept,
     lines,
@@ -96,7 +100,7 @@ test("on a terminal, a live last line shows the latest event, and is cleared at 
   const raw: string[] = [];
   const lines: string[] = [];
   let now = 0;
-  const progress = drillProgress({
+  const progress = createDrillProgressDisplay({
     terminal: true,
     write: (line) => lines.push(line),
     writeRaw: (text) => raw.push(text),
@@ -136,12 +140,12 @@ describe("results", () => {
     lab.interruptedAt = lab.time + 20_000;
     let closed = 0;
     const open = async () => ({ scene: lab, close: async () => void (closed += 1), engineVersion: "28" });
-    const progress = drillProgress({ terminal: false, write: () => undefined });
+    const progress = createDrillProgressDisplay({ terminal: false, write: () => undefined });
     const options = { cases, repetitions: 1, progress, signal: new AbortController().signal, open, parent };
     const begun = await runSingletonDrill(env, env.lab!, options);
     expect([begun.report.runs.length, begun.report.notRun.length, closed]).toEqual([1, 1, 1]);
     expect(begun.report.settings.values).toMatchObject({ "lease.ttl": "10s", "nomad.minHeartbeatTtl": "5s" });
-    const whole = await runSingletonDrill(env, env.lab!, { ...options, cases: CASES, resume: "its" });
+    const whole = await runSingletonDrill(env, env.lab!, { ...options, cases: DRILL_CASES, resume: "its" });
     expect([whole.folder, order(whole.report), closed]).toEqual([begun.folder, ["node-killed 1", "redeploy 1"], 2]);
     expect(readFileSync(join(whole.folder, "report.html"), "utf8")).toContain("worker&#39;s node killed");
     expect(existsSync(join(whole.folder, "report.json"))).toBe(true);
@@ -160,7 +164,7 @@ describe("results", () => {
   });
 
   test("an unavailable lab ends the drill before anything is written", async () => {
-    const progress = drillProgress({ terminal: false, write: () => undefined });
+    const progress = createDrillProgressDisplay({ terminal: false, write: () => undefined });
     const open = async () => Promise.reject(new Error("the lab is not up"));
     await expect(
       runSingletonDrill(env, env.lab!, {

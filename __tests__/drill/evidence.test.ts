@@ -1,15 +1,16 @@
 /** Parsing a drill's evidence: ticks, connections, orders, ingestion runs, logs and clocks. */
-import { workerConnections, countOrders, leasedWorkerOrderTimes } from "../../scripts/drill/exchange";
+import { selectWorkerConnections, countOrders, leasedWorkerOrderTimes } from "../../scripts/drill/exchange";
 import { DrillClock } from "../../scripts/drill/clock";
-import { countDuplicateRuns } from "../../scripts/drill/database";
+import { countDuplicateIngestionRuns } from "../../scripts/drill/database";
 import { findMainProcessId } from "../../scripts/drill/lab-faults";
 import { parseLeasePhases } from "../../scripts/drill/phases";
-import type { RunningInterval } from "../../scripts/drill/result";
-import { policyOfFile, TickRecord } from "../../scripts/drill/tick-record";
-import { tickFileName } from "../../lab/doubles/backend/jobs/tick-log";
+import type { WorkerRunningInterval } from "../../scripts/drill/result";
+import { workerPolicyOfTickFile, HeartbeatTickStore } from "../../scripts/drill/tick-record";
+import { heartbeatLogFileName } from "../../lab/doubles/backend/jobs/tick-log";
 
 describe("ticks", () => {
-  const path = (job: string, instance: string) => `/var/lib/nomad/alloc/a-1/alloc/data/${tickFileName(job, instance)}`;
+  const path = (job: string, instance: string) =>
+    `/var/lib/nomad/alloc/a-1/alloc/data/${heartbeatLogFileName(job, instance)}`;
   const lines = (instance: string, from: number, to: number) =>
     Array.from(
       { length: (to - from) / 100 + 1 },
@@ -17,14 +18,14 @@ describe("ticks", () => {
     ).join("");
 
   test("a file's name identifies its worker, in the format of the worker's double", () => {
-    expect(policyOfFile(path("gvfx-worker", "host/7/ab12"))).toBe("lease");
-    expect(policyOfFile(path("gvfx-worker-plain", "host/7/ab12"))).toBe("plain");
-    expect(policyOfFile(path("gvfx-api", "host/7/ab12"))).toBeUndefined();
-    expect(policyOfFile(path("", "host/7/ab12"))).toBeUndefined();
+    expect(workerPolicyOfTickFile(path("gvfx-worker", "host/7/ab12"))).toBe("lease");
+    expect(workerPolicyOfTickFile(path("gvfx-worker-plain", "host/7/ab12"))).toBe("plain");
+    expect(workerPolicyOfTickFile(path("gvfx-api", "host/7/ab12"))).toBeUndefined();
+    expect(workerPolicyOfTickFile(path("", "host/7/ab12"))).toBeUndefined();
   });
 
   test("lists both policies' stretches by node and in order, and the running workers", () => {
-    const record = new TickRecord();
+    const record = new HeartbeatTickStore();
     record.append("server-1", path("gvfx-worker", "a/1/x"), lines("a/1/x", 1_000, 5_000));
     record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 35_000, 36_000));
     record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 36_100, 40_000));
@@ -41,7 +42,7 @@ describe("ticks", () => {
     expect(record.running("lease", 40_900)).toEqual([{ policy: "lease", instance: "b/1/x", node: "server-2" }]);
     expect(record.running("lease", 41_001)).toEqual([]);
     // The offset comes from the newest tick in all files.
-    expect([record.wallClockOffset("lease"), new TickRecord().wallClockOffset("lease")]).toEqual([
+    expect([record.wallClockOffset("lease"), new HeartbeatTickStore().wallClockOffset("lease")]).toEqual([
       1_700_000_000_000 + 39 - 40_000,
       undefined,
     ]);
@@ -58,7 +59,7 @@ describe("malformed lines", () => {
   const tick = "1 1000.000 1700000000000 host/7/ab\n";
 
   test("one partial line per file is skipped; another is reported once, with the file and its content", () => {
-    const record = new TickRecord();
+    const record = new HeartbeatTickStore();
     record.append("server-1", file, `00.000 1700000000000 host/7/ab\n${tick}`);
     record.append("server-2", file, `half a\n${tick}`);
     record.checkReadable();
@@ -78,7 +79,7 @@ describe("the exchange", () => {
   test("ignores other clients' connections", () => {
     const at = { openedAt: 1, heardAt: 2, closedAt: null };
     expect(
-      workerConnections([
+      selectWorkerConnections([
         { instance: "a", job: "gvfx-worker", ...at },
         { instance: "b", job: "gvfx-worker-plain", ...at },
         { instance: "l", job: "", ...at },
@@ -90,7 +91,12 @@ describe("the exchange", () => {
     ]);
   });
 
-  const stretch = (policy: RunningInterval["policy"], instance: string, from: number, to: number): RunningInterval => ({
+  const stretch = (
+    policy: WorkerRunningInterval["policy"],
+    instance: string,
+    from: number,
+    to: number,
+  ): WorkerRunningInterval => ({
     policy,
     instance,
     node: "n",
@@ -162,8 +168,8 @@ test("counts overlapping ingestion runs only for this case's workers", () => {
     run("earlier", 3_605, 3_612),
     run("a", 12, 14, "manual"),
   ];
-  expect(countDuplicateRuns(runs, new Set(["a", "b"]))).toBe(1);
-  expect(countDuplicateRuns(runs, new Set(["a"]))).toBe(0);
+  expect(countDuplicateIngestionRuns(runs, new Set(["a", "b"]))).toBe(1);
+  expect(countDuplicateIngestionRuns(runs, new Set(["a"]))).toBe(0);
 });
 
 describe("logs of the wrapper", () => {

@@ -2,10 +2,10 @@
 import { Duration } from "../../contracts/units";
 import type { CaseExpectations } from "../../scripts/drill/case";
 import { evaluateExpectations, type RunMeasurements } from "../../scripts/drill/expectations";
-import type { PolicyMeasures } from "../../scripts/drill/result";
+import type { WorkerUptimeMeasurements } from "../../scripts/drill/result";
 import { NO_DUPLICATES } from "./scene-double";
 
-const quiet: PolicyMeasures = {
+const quiet: WorkerUptimeMeasurements = {
   overlapMs: 0,
   overlapAtMostMs: 0,
   connectionOverlapMs: 0,
@@ -34,7 +34,7 @@ const failed = (expected: CaseExpectations, judged: RunMeasurements): string[] =
   evaluateExpectations(expected, judged)
     .filter(({ held }) => !held)
     .map(({ id }) => id!);
-const lease = (change: Partial<PolicyMeasures>): RunMeasurements => ({
+const lease = (change: Partial<WorkerUptimeMeasurements>): RunMeasurements => ({
   ...good,
   measures: { ...good.measures, lease: { ...quiet, ...change } },
 });

@@ -4,22 +4,22 @@ import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
 import { findEnvViolations } from "../../lab/doubles/backend/settings";
 import {
-  hasMovableClock,
+  hasFakeWallClock,
   hasDrillChanges,
   isStoppedOrHasDrillEnv,
   withoutDrillChanges,
-  plainWorkerJob,
-  withCount,
-  withCrash,
-  withMovableClock,
-  withVersion,
+  buildLeaselessWorkerJob,
+  withWorkerCount,
+  withCrashingWorker,
+  withFakeWallClock,
+  withForcedJobVersion,
 } from "../../scripts/drill/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
 import { environment, unpinned } from "../jobs/worked-example";
 
 const env = loadEnvironment("lab");
 const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;
-const plain = plainWorkerJob(worker, env, "server-2");
+const plain = buildLeaselessWorkerJob(worker, env, "server-2");
 const [group] = plain.TaskGroups;
 const [task] = group.Tasks;
 
@@ -57,10 +57,10 @@ describe("the plain job", () => {
 describe("changes of the worker", () => {
   test("are all reverted, and nothing else is", () => {
     for (const change of [
-      (job: RegisteredJob) => withVersion(job, "1"),
-      withMovableClock,
-      withCrash,
-      (job: RegisteredJob) => withCrash(withMovableClock(withVersion(job, "2"))),
+      (job: RegisteredJob) => withForcedJobVersion(job, "1"),
+      withFakeWallClock,
+      withCrashingWorker,
+      (job: RegisteredJob) => withCrashingWorker(withFakeWallClock(withForcedJobVersion(job, "2"))),
     ]) {
       const changed = change(worker);
       expect(changed).not.toEqual(worker);
@@ -73,19 +73,19 @@ describe("changes of the worker", () => {
 
   test("a new version may persist between cases, but a changed environment may not", () => {
     expect([
-      isStoppedOrHasDrillEnv(withVersion(worker, "1")),
-      isStoppedOrHasDrillEnv(withCrash(worker)),
-      isStoppedOrHasDrillEnv(withMovableClock(worker)),
+      isStoppedOrHasDrillEnv(withForcedJobVersion(worker, "1")),
+      isStoppedOrHasDrillEnv(withCrashingWorker(worker)),
+      isStoppedOrHasDrillEnv(withFakeWallClock(worker)),
     ]).toEqual([false, true, true]);
     expect([
-      hasMovableClock(worker),
-      hasMovableClock(withMovableClock(worker)),
-      hasMovableClock(withMovableClock(plain)),
+      hasFakeWallClock(worker),
+      hasFakeWallClock(withFakeWallClock(worker)),
+      hasFakeWallClock(withFakeWallClock(plain)),
     ]).toEqual([false, true, true]);
   });
 
   test("the monotonic clock is never moved", () =>
-    expect(withMovableClock(worker).TaskGroups[0].Tasks[0].Env).toMatchObject({ DONT_FAKE_MONOTONIC: "1" }));
+    expect(withFakeWallClock(worker).TaskGroups[0].Tasks[0].Env).toMatchObject({ DONT_FAKE_MONOTONIC: "1" }));
 
-  test("set the count", () => expect(withCount(worker, 2).TaskGroups.map(({ Count }) => Count)).toEqual([2]));
+  test("set the count", () => expect(withWorkerCount(worker, 2).TaskGroups.map(({ Count }) => Count)).toEqual([2]));
 });

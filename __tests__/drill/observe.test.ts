@@ -4,15 +4,15 @@
  */
 import { InterRunOverlapTracker } from "../../scripts/drill/between-runs";
 import { observeLab, type EvidenceSources } from "../../scripts/drill/observe";
-import type { Evidence } from "../../scripts/drill/drill-lab";
-import { TickRecord } from "../../scripts/drill/tick-record";
+import type { DrillCaseEvidence } from "../../scripts/drill/drill-lab";
+import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
 
 class Sources implements EvidenceSources {
   now = 100_000;
   failing = false;
   runWriters: string[] = [];
   readonly clock = { now: () => this.now, toWall: (at: number) => at, fromWall: (ms: number) => ms };
-  readonly record = new TickRecord();
+  readonly record = new HeartbeatTickStore();
   readonly reader = { waitUntilCaughtUp: async () => undefined };
   readonly between = new InterRunOverlapTracker();
   readonly jobs = { allocations: async () => [], log: async () => undefined };
@@ -43,7 +43,7 @@ class Sources implements EvidenceSources {
   }
 
   /** A run that begins now and lasts 10 s. */
-  async run(): Promise<Evidence> {
+  async run(): Promise<DrillCaseEvidence> {
     const observation = await observeLab(this);
     this.now += 10_000;
     return observation.end(this.now);

@@ -4,7 +4,7 @@ import { AlertSink } from "../../lab/doubles/exchange/alerts";
 import { drillCommand } from "../../scripts/drill/command";
 import {
   hasRecoveredInTime,
-  runCell,
+  runRecoveryMatrixCell,
   isSilentOutage,
   type LabHealth,
   type RecoveryLab,
@@ -12,11 +12,11 @@ import {
 import { measurePaging, receivedAlertsSchema } from "../../scripts/drill/recovery/paging";
 import { measureApiDowntime } from "../../scripts/drill/recovery/api-downtime";
 import {
-  quickCells,
+  listQuickModeMatrixCells,
   RECOVERY_FAULTS,
-  RECOVERY_MOMENTS,
-  sampleCells,
-  whyNotApplicable,
+  INTERRUPTED_OPERATIONS,
+  sampleRecoveryMatrixCells,
+  findFaultSkipReason,
 } from "../../scripts/drill/recovery/matrix";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
@@ -84,71 +84,74 @@ class LabDouble implements RecoveryLab {
   };
 }
 
-const [vault] = quickCells();
-const quorum = quickCells().find(({ fault }) => fault.stopsNomad)!;
+const [vault] = listQuickModeMatrixCells();
+const quorum = listQuickModeMatrixCells().find(({ fault }) => fault.stopsNomad)!;
 
 test("the quick selection has twelve cells, including the one that left no worker", () => {
-  expect(quickCells()).toHaveLength(12);
+  expect(listQuickModeMatrixCells()).toHaveLength(12);
   expect([vault.fault.id, vault.moment.id, vault.lasts.seconds]).toEqual(["vault", "deploy-worker", 90]);
 });
 
 test("a lab without Vault and without separate Consul servers leaves out those two faults", () => {
   const leftOut = (env: typeof everything): string[] =>
-    RECOVERY_FAULTS.filter((fault) => !fault.tailnet && whyNotApplicable(fault, env, {})).map(({ id }) => id);
+    RECOVERY_FAULTS.filter((fault) => !fault.tailnet && findFaultSkipReason(fault, env, {})).map(({ id }) => id);
   expect([leftOut(everything), leftOut(withoutVault)]).toEqual([[], ["vault", "consul"]]);
 });
 
 test("measures the time from the fault's end until health is stable, and names what was down last", async () => {
-  const result = await runCell(vault, new LabDouble(30 * SECOND));
+  const result = await runRecoveryMatrixCell(vault, new LabDouble(30 * SECOND));
   expect(result).toMatchObject({ fault: "vault", wellAfterSeconds: 30, away: { "gvfx-worker": 29 }, problems: [] });
   expect(hasRecoveredInTime(result)).toBe(true);
 });
 
 test("a deploy starts before a fault that would make Nomad reject it, and after any other fault", async () => {
   const [first, second] = [new LabDouble(0), new LabDouble(0)];
-  await runCell(vault, first);
-  await runCell(quorum, second);
+  await runRecoveryMatrixCell(vault, first);
+  await runRecoveryMatrixCell(quorum, second);
   expect(first.done.slice(0, 2)).toEqual(["take away vault", "begin deploy-worker"]);
   expect(second.done.slice(0, 2)).toEqual(["begin deploy-worker", "take away quorum"]);
 });
 
 test("planted: a late recovery, no recovery and two workers all count as not recovered", async () => {
-  expect(hasRecoveredInTime(await runCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
-  const never = await runCell(vault, new LabDouble(3_600 * SECOND));
+  expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
+  const never = await runRecoveryMatrixCell(vault, new LabDouble(3_600 * SECOND));
   expect([never.wellAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
   const two = new LabDouble(0);
   two.twoMs = 1;
-  expect(hasRecoveredInTime(await runCell(vault, two))).toBe(false);
+  expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, two))).toBe(false);
 });
 
 test("a stopped service is restored, even when the drill fails meanwhile", async () => {
   const lab = new LabDouble(0);
   lab.begin = async () => Promise.reject(new Error("Nomad refused the job"));
-  await expect(runCell(vault, lab)).rejects.toThrow("refused");
+  await expect(runRecoveryMatrixCell(vault, lab)).rejects.toThrow("refused");
   expect(lab.done).toEqual(["take away vault", "bring back"]);
 });
 
 test("an unhealthy lab is not drilled", async () => {
   const lab = new LabDouble(0);
   lab.broken = true;
-  await expect(runCell(vault, lab)).rejects.toThrow(/unhealthy, so a fault would show nothing: gvfx-worker/);
+  await expect(runRecoveryMatrixCell(vault, lab)).rejects.toThrow(
+    /unhealthy, so a fault would show nothing: gvfx-worker/,
+  );
   expect(lab.done).toEqual([]);
 });
 
 test("a sample has every fault once and every moment, also without a tailnet, and depends only on its seed", () => {
   for (let seed = 1; seed <= 50; seed++) {
-    const cells = sampleCells(seed);
+    const cells = sampleRecoveryMatrixCells(seed);
     expect(cells.map(({ fault }) => fault)).toEqual(RECOVERY_FAULTS);
     expect(new Set(cells.filter(({ fault }) => !fault.tailnet).map(({ moment }) => moment))).toEqual(
-      new Set(RECOVERY_MOMENTS),
+      new Set(INTERRUPTED_OPERATIONS),
     );
-    expect(sampleCells(seed)).toEqual(cells);
-    expect(sampleCells(seed + 1)).not.toEqual(cells);
+    expect(sampleRecoveryMatrixCells(seed)).toEqual(cells);
+    expect(sampleRecoveryMatrixCells(seed + 1)).not.toEqual(cells);
   }
 });
 
 describe("paging", () => {
-  const run = (lab: Partial<LabDouble>) => runCell(sampleCells(1)[0], Object.assign(new LabDouble(0), lab));
+  const run = (lab: Partial<LabDouble>) =>
+    runRecoveryMatrixCell(sampleRecoveryMatrixCells(1)[0], Object.assign(new LabDouble(0), lab));
 
   test.each([
     [5, 20],
@@ -261,7 +264,7 @@ describe("the command", () => {
       return results.map(({ fault, moment }) => [fault, moment]);
     };
     const all = await cells();
-    expect(all).toEqual(sampleCells(1).map(({ fault, moment }) => [fault.id, moment.id]));
+    expect(all).toEqual(sampleRecoveryMatrixCells(1).map(({ fault, moment }) => [fault.id, moment.id]));
     expect(await cells("--seed", "1", "--faults", "node,consul")).toEqual(
       all.filter(([fault]) => ["node", "consul"].includes(fault)),
     );

@@ -1,15 +1,15 @@
 /** A fictitious drill for the tests of its report. None of its figures were measured. */
-import { measurePolicy } from "../../scripts/drill/analysis";
+import { measureWorkerPolicy } from "../../scripts/drill/analysis";
 import type {
-  CaseRun,
+  DrillCaseRun,
   ExchangeConnection,
   DrillEvent,
   DrillReport,
-  Expectation,
+  ExpectationResult,
   LeasePhase,
   SkippedRun,
-  Policy,
-  RunningInterval,
+  WorkerJobPolicy,
+  WorkerRunningInterval,
 } from "../../scripts/drill/result";
 
 /** The machines' clock at the first fault. */
@@ -25,21 +25,21 @@ interface Made {
   readonly after: number;
   readonly events: readonly (readonly [number, DrillEvent["kind"], string])[];
   /** Policy, node, instance, from, to. */
-  readonly ran: readonly (readonly [Policy, string, string, number, number])[];
+  readonly ran: readonly (readonly [WorkerJobPolicy, string, string, number, number])[];
   readonly phases?: readonly (readonly [number, string, string, string, string | null])[];
-  readonly expectations: (run: Pick<CaseRun, "measures">) => readonly Expectation[];
+  readonly expectations: (run: Pick<DrillCaseRun, "measures">) => readonly ExpectationResult[];
   readonly recoveredMs?: number | null;
   readonly error?: string;
 }
 
-const noOverlap = ({ measures }: Pick<CaseRun, "measures">): Expectation => ({
+const noOverlap = ({ measures }: Pick<DrillCaseRun, "measures">): ExpectationResult => ({
   what: "lease: no overlap",
   held: measures.lease.overlapMs === 0,
   found: `${measures.lease.overlapMs} ms`,
 });
 const gap =
   (id: "hand-over" | "node-lost", ofMs: number) =>
-  ({ measures }: Pick<CaseRun, "measures">): Expectation => {
+  ({ measures }: Pick<DrillCaseRun, "measures">): ExpectationResult => {
     const measuredMs = measures.lease.longestGapMs;
     return {
       what: `lease: gap at most ${ofMs / 1_000} s`,
@@ -48,7 +48,7 @@ const gap =
       bound: { id, measuredMs, ofMs },
     };
   };
-const undisturbed = ({ measures }: Pick<CaseRun, "measures">): Expectation => ({
+const undisturbed = ({ measures }: Pick<DrillCaseRun, "measures">): ExpectationResult => ({
   what: "lease: the worker is not disturbed",
   held: measures.lease.undisturbed,
   found: measures.lease.undisturbed ? "it ran on" : "it was started anew",
@@ -343,8 +343,8 @@ function runOf(
     error,
   }: Made,
   repetition: number,
-): CaseRun {
-  const stretches = ran.map(([policy, node, name, from, to]): RunningInterval => ({
+): DrillCaseRun {
+  const stretches = ran.map(([policy, node, name, from, to]): WorkerRunningInterval => ({
     policy,
     node,
     instance: `${node}-${name}-${repetition}`,
@@ -366,7 +366,7 @@ function runOf(
     connections,
     events: events.map(([at, kind, what]): DrillEvent => ({ at: ZERO + at, kind, what })),
   };
-  const measures = { lease: measurePolicy("lease", seen), plain: measurePolicy("plain", seen) };
+  const measures = { lease: measureWorkerPolicy("lease", seen), plain: measureWorkerPolicy("plain", seen) };
   return {
     caseId,
     title,

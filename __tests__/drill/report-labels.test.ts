@@ -1,12 +1,12 @@
 import fc from "../properties";
-import { textWidth } from "../../scripts/deploy/preview/topology/drawing";
+import { estimateTextWidth } from "../../scripts/deploy/preview/topology/drawing";
 import {
   LABEL_OFFSET_PX,
-  placeDimensionLabels,
+  placeDurationLabels,
   placeEventLabels,
-  type Anchor,
+  type SvgTextAnchor,
 } from "../../scripts/drill/report/labels";
-import { MIN_WIDTH_PX, TimeScale } from "../../scripts/drill/report/scale";
+import { MIN_TIMELINE_WIDTH_PX, TimeScale } from "../../scripts/drill/report/scale";
 
 const words = fc.constantFrom(
   "all is well",
@@ -20,8 +20,14 @@ const events = fc.array(fc.record({ share: fc.double({ min: 0, max: 1, noNaN: tr
 });
 
 /** Returns a label's horizontal extent at a given drawing width. */
-const box = (share: number, width: number, text: string, anchor: Anchor, shift: number): readonly [number, number] => {
-  const [at, length] = [share * width + shift, textWidth(text, "detail")];
+const box = (
+  share: number,
+  width: number,
+  text: string,
+  anchor: SvgTextAnchor,
+  shift: number,
+): readonly [number, number] => {
+  const [at, length] = [share * width + shift, estimateTextWidth(text, "detail")];
   return anchor === "start"
     ? [at, at + length]
     : anchor === "end"
@@ -36,7 +42,7 @@ const pairs = <T>(all: readonly T[]): (readonly [T, T])[] =>
 test("labels of events do not overlap, at the narrowest width and at any greater one", () => {
   fc.assert(
     fc.property(events, fc.constantFrom(1, 1.3, 2, 4), (given, stretched) => {
-      const width = MIN_WIDTH_PX * stretched;
+      const width = MIN_TIMELINE_WIDTH_PX * stretched;
       const placed = placeEventLabels(given).map((label, index) => ({
         ...label,
         box: box(
@@ -89,9 +95,9 @@ test("labels of dimension lines do not overlap; the first is always placed if th
   );
   fc.assert(
     fc.property(dimensions, fc.constantFrom(1, 1.3, 2, 4), (given, stretched) => {
-      const placed = placeDimensionLabels(given);
+      const placed = placeDurationLabels(given);
       const boxes = placed.flatMap((place, index) =>
-        place ? [box(place.at, MIN_WIDTH_PX * stretched, given[index].text, place.anchor, place.shift)] : [],
+        place ? [box(place.at, MIN_TIMELINE_WIDTH_PX * stretched, given[index].text, place.anchor, place.shift)] : [],
       );
       for (const [one, other] of pairs(boxes)) expect(apart(one, other)).toBe(true);
       expect(placed[0]).toBeDefined();
@@ -119,7 +125,7 @@ describe("the axis", () => {
     ]);
     for (const length of [50, 900, 30_000, 300_000, 7_200_000])
       expect(new TimeScale({ from: 0, to: length }, 0).marks().length).toBeLessThanOrEqual(
-        Math.floor(MIN_WIDTH_PX / 46) + 1,
+        Math.floor(MIN_TIMELINE_WIDTH_PX / 46) + 1,
       );
   });
 

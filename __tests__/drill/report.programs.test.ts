@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import { drillPage } from "../../scripts/drill/report/page";
+import { renderDrillReportPage } from "../../scripts/drill/report/page";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { exampleReport } from "./report-example";
 
@@ -19,7 +19,7 @@ there(
     : "in headless Chromium (skipped: none at CHROMIUM_PATH or in the usual places)",
   () => {
     let browser: Browser;
-    const shown = drillPage(exampleReport());
+    const shown = renderDrillReportPage(exampleReport());
 
     beforeAll(async () => {
       mkdirSync(FOLDER, { recursive: true });

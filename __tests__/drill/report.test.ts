@@ -1,22 +1,22 @@
 import { readFileSync } from "node:fs";
-import { drillMarginsSchema } from "../../scripts/build/docs/worker";
+import { drillTimingMarginsSchema } from "../../scripts/build/docs/worker";
 import { html } from "../../scripts/deploy/preview/page/html";
 import { renderDrillPage, readDrillRecord } from "../../scripts/build/docs/drill";
 import { verdictTitle } from "../../scripts/drill/report/overview";
-import { drillRecord, recordJson, reportJson } from "../../scripts/drill/report/json";
-import { assignLanes, workerNodeNames } from "../../scripts/drill/report/lanes";
-import { drillSummary } from "../../scripts/drill/report/markdown";
-import { drillPage } from "../../scripts/drill/report/page";
+import { summarizeDrillReport, serializeReportSummary, serializeFullReport } from "../../scripts/drill/report/json";
+import { assignTimelineLanes, workerNodeNames } from "../../scripts/drill/report/lanes";
+import { renderDrillSummary } from "../../scripts/drill/report/markdown";
+import { renderDrillReportPage } from "../../scripts/drill/report/page";
 import { timelineHtml } from "../../scripts/drill/report/timeline";
 import { formatDurationMs } from "../../scripts/drill/report/format";
-import type { CaseRun, DrillReport } from "../../scripts/drill/result";
+import type { DrillCaseRun, DrillReport } from "../../scripts/drill/result";
 import { exampleReport } from "./report-example";
 
 const report = exampleReport();
-const page = drillPage(report);
+const page = renderDrillReportPage(report);
 const escaped = (text: string): string => html`${text}`.toString();
-const runOf = (caseId: string): CaseRun => report.runs.find((run) => run.caseId === caseId)!;
-const drawn = (run: CaseRun): string => timelineHtml(run, "one").toString();
+const runOf = (caseId: string): DrillCaseRun => report.runs.find((run) => run.caseId === caseId)!;
+const drawn = (run: DrillCaseRun): string => timelineHtml(run, "one").toString();
 const count = (text: string, what: RegExp): number => text.match(what)?.length ?? 0;
 
 describe("the page", () => {
@@ -77,16 +77,16 @@ describe("the page", () => {
     };
     expect(verdictTitle(begunAgain)).toMatch(/ \(1 .+\)$/);
     expect(verdictTitle(begunAgain).replace(/ \(1 .+\)$/, "")).toBe(verdictTitle({ ...held, settings }));
-    const told = drillPage(begunAgain);
+    const told = renderDrillReportPage(begunAgain);
     for (const word of [`${title}, repetition 2`, "the <engine> was gone"]) expect(told).toContain(escaped(word));
-    expect(drillSummary(drillRecord(begunAgain))).toMatch(/; 1 run .+\.$/m);
-    expect(JSON.parse(recordJson(begunAgain)).brokeOff).toHaveLength(1);
+    expect(renderDrillSummary(summarizeDrillReport(begunAgain))).toMatch(/; 1 run .+\.$/m);
+    expect(JSON.parse(serializeReportSummary(begunAgain)).brokeOff).toHaveLength(1);
   });
 
   test("text from a report is escaped", () => {
     const planted = "\"><script>1</script>'&";
     const [run] = report.runs;
-    const hostile: CaseRun = {
+    const hostile: DrillCaseRun = {
       ...run,
       title: planted,
       group: planted,
@@ -102,7 +102,7 @@ describe("the page", () => {
       })),
       expectations: [{ what: planted, held: false, found: planted }],
     };
-    const all = drillPage({
+    const all = renderDrillReportPage({
       ...report,
       commit: planted,
       runs: [hostile, { ...hostile, repetition: 2, error: planted }],
@@ -112,10 +112,10 @@ describe("the page", () => {
     expect(all).not.toContain("<script");
   });
 
-  test("is the same for the same report", () => expect(drillPage(exampleReport())).toBe(page));
+  test("is the same for the same report", () => expect(renderDrillReportPage(exampleReport())).toBe(page));
 
   test("also renders a report without runs", () => {
-    const empty = drillPage(exampleReport({ runs: [] }));
+    const empty = renderDrillReportPage(exampleReport({ runs: [] }));
     expect(empty).toContain(verdictTitle(exampleReport({ runs: [] })));
     expect(empty).not.toMatch(/NaN|Infinity|undefined/);
     expect(page).not.toMatch(/NaN|Infinity|undefined/);
@@ -144,7 +144,7 @@ test("an overlap is marked as bad for the plain policy, and for the lease when u
       ? { ...run, expectations: run.expectations.map((it) => ({ ...it, held: false })) }
       : run,
   );
-  const failed = drillPage({ ...report, runs });
+  const failed = renderDrillReportPage({ ...report, runs });
   expect(lease(failed)).toContain('class="figure twice"');
   expect(lease(failed)).not.toContain(/<p class="of">.*?<\/p>/s.exec(lease(page))![0]);
 });
@@ -183,17 +183,17 @@ describe("a timeline", () => {
   test("has the same lanes for both policies; concurrent workers on one node get a lane each", () => {
     const run = runOf("count-2");
     expect(workerNodeNames(run)).toEqual(["server-1"]);
-    expect(assignLanes("lease", run, ["server-1", "server-2"]).map(({ node }) => node)).toEqual([
+    expect(assignTimelineLanes("lease", run, ["server-1", "server-2"]).map(({ node }) => node)).toEqual([
       "server-1",
       "server-2",
     ]);
-    const plain = assignLanes("plain", run, ["server-1"]);
+    const plain = assignTimelineLanes("plain", run, ["server-1"]);
     expect(plain.map(({ stretches }) => stretches.map(({ ordinal }) => ordinal))).toEqual([[1], [2]]);
   });
 
   test("workers that follow each other on a node share its lane", () => {
     expect(
-      assignLanes("plain", runOf("engine-killed"), ["server-1", "server-2"]).map(({ stretches }) =>
+      assignTimelineLanes("plain", runOf("engine-killed"), ["server-1", "server-2"]).map(({ stretches }) =>
         stretches.map(({ ordinal }) => ordinal),
       ),
     ).toEqual([[1, 2], [3]]);
@@ -202,17 +202,17 @@ describe("a timeline", () => {
   test("a lease acquired before the run is drawn too, although the log has no entry for it within the run", () => {
     const run = runOf("partition-30s");
     expect(run.phases[0].phase).toBe("draining");
-    expect(assignLanes("lease", run, ["server-2"])[0].phases[0]).toMatchObject({
+    expect(assignTimelineLanes("lease", run, ["server-2"])[0].phases[0]).toMatchObject({
       phase: "active",
       from: run.from,
       to: run.phases[0].at,
     });
-    expect(assignLanes("lease", run, ["server-1"])[0].phases[0]).toMatchObject({ phase: "standby" });
+    expect(assignTimelineLanes("lease", run, ["server-1"])[0].phases[0]).toMatchObject({ phase: "standby" });
   });
 
   test("a lease whose holder was frozen is drawn for as long as its worker ran", () => {
     const run = runOf("node-paused");
-    const [first] = assignLanes("lease", run, ["server-2"])[0].phases;
+    const [first] = assignTimelineLanes("lease", run, ["server-2"])[0].phases;
     expect(first).toMatchObject({ phase: "active", from: run.from });
     expect(first.to).toBe(run.stretches[0].to);
   });
@@ -233,7 +233,7 @@ describe("times", () => {
 
 describe("as data", () => {
   test("report.json is the report with its summary", () => {
-    const data = JSON.parse(reportJson(report)) as Record<string, unknown>;
+    const data = JSON.parse(serializeFullReport(report)) as Record<string, unknown>;
     const { runs, ...known } = JSON.parse(JSON.stringify(report)) as DrillReport;
     expect(data).toMatchObject({ format: 1, verdict: "incomplete", ...known, runs });
     expect(Object.keys(data)).toEqual([
@@ -251,9 +251,9 @@ describe("as data", () => {
   });
 
   test("docs/drill.json is the same without the timelines, and docs/reference/drill.md documents every field", () => {
-    const record = JSON.parse(recordJson(report)) as Record<string, unknown>;
+    const record = JSON.parse(serializeReportSummary(report)) as Record<string, unknown>;
     expect(record).not.toHaveProperty("runs");
-    expect(drillMarginsSchema.parse(record).margins["dead-after"]).toEqual({
+    expect(drillTimingMarginsSchema.parse(record).margins["dead-after"]).toEqual({
       measuredMs: 8_610,
       of: 10_000,
       samples: 6,
@@ -262,8 +262,8 @@ describe("as data", () => {
     for (const field of [
       ...Object.keys(record),
       ...Object.keys(report.runs[0]),
-      ...Object.keys(drillRecord(report).summary[0].policies!.lease),
-      ...Object.keys(drillRecord(report).margins),
+      ...Object.keys(summarizeDrillReport(report).summary[0].policies!.lease),
+      ...Object.keys(summarizeDrillReport(report).margins),
     ])
       expect(told).toMatch(new RegExp(`\`${field}(\\[\\])?\``));
   });
@@ -271,7 +271,7 @@ describe("as data", () => {
 
 describe("in docs/", () => {
   test("one row per case, with both policies and the cases that were not run", () => {
-    const text = drillSummary(drillRecord(report));
+    const text = renderDrillSummary(summarizeDrillReport(report));
     expect(text).toContain(
       "| The worker's client is cut off for 90 s | 0 ms | **86.5 s** | 24.5 s | 0 ms | 0 of 360 orders | 3 of 3 |",
     );
@@ -282,7 +282,7 @@ describe("in docs/", () => {
 
   test("is inserted between the markers of docs/reference/drill.md, which keeps its figures without a record", () => {
     const page = readFileSync("docs/reference/drill.md", "utf8");
-    const made = renderDrillPage(page, drillRecord(report));
+    const made = renderDrillPage(page, summarizeDrillReport(report));
     expect(made).toContain("**86.5 s**");
     expect(renderDrillPage(made, undefined)).toBe(made);
     expect(renderDrillPage(page, undefined)).not.toContain("**86.5 s**");

@@ -1,7 +1,7 @@
 /** A case from its arrangement to its verdict, on a double of the lab. */
 import { Duration } from "../../contracts/units";
 import type { DrillCase } from "../../scripts/drill/case";
-import { CASES, EXPECT_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../scripts/drill/cases";
+import { DRILL_CASES, EXPECT_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../scripts/drill/cases";
 import { hasRunPassed } from "../../scripts/drill/result";
 import { runCase, REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../scripts/drill/run-case";
 import { Interrupted } from "../../scripts/command/errors";
@@ -115,7 +115,7 @@ test.each([500, 20_000, 34_000])("Ctrl-C after %d ms heals, ends the orders, and
 });
 
 test("a refusal is reported with Nomad's message, and a case that expects one fails if Nomad accepts", async () => {
-  const refusedCase = CASES.find(({ id }) => id === "scale-2")!;
+  const refusedCase = DRILL_CASES.find(({ id }) => id === "scale-2")!;
   const scene = new SceneDouble();
   scene.replacedAfterMs = null;
   scene.refused = "group count was greater than scaling policy maximum: 2 > 1";
@@ -154,7 +154,7 @@ test("an action that hands over is watched until another worker runs; a harmless
 });
 
 describe("confirming a fault that should not disturb the worker", () => {
-  const cut = CASES.find(({ id }) => id === "cut-short")!;
+  const cut = DRILL_CASES.find(({ id }) => id === "cut-short")!;
   const notHeld = (found: Awaited<ReturnType<typeof run>>) =>
     found.expectations.filter(({ held }) => !held).map(({ id, found: seen }) => [id, seen]);
 
@@ -173,7 +173,7 @@ describe("confirming a fault that should not disturb the worker", () => {
   });
 
   test("happens before the fault is healed; an ineffective fault is healed, and proves nothing", async () => {
-    const silent = CASES.find(({ id }) => id === "leader-silent")!;
+    const silent = DRILL_CASES.find(({ id }) => id === "leader-silent")!;
     const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
     expect(hasRunPassed(await run(silent, scene))).toBe(true);
     expect(scene.log.filter((line) => /^(confirm|heal) /.test(line))).toEqual(["confirm pause", "heal pause"]);
@@ -207,13 +207,13 @@ test("a change that Nomad accepts for the plain job lasts its full time; a fault
     perform: async () => ({ refused: "no", heal: async () => void (undone = scene.time - began) }),
   });
   await run(
-    CASES.find(({ id }) => id === "scale-2")!,
+    DRILL_CASES.find(({ id }) => id === "scale-2")!,
     scene,
   );
   expect(undone).toBeGreaterThanOrEqual(15_000);
   Object.assign(scene, { perform, replacedAfterMs: 60_000 });
   const found = await run(
-    CASES.find(({ id }) => id === "agent-dead")!,
+    DRILL_CASES.find(({ id }) => id === "agent-dead")!,
     scene,
   );
   expect(found.events).toMatchObject([

@@ -1,8 +1,8 @@
 /** A double of a lab whose time passes only during a wait, with one worker that a fault stops for a while. */
 import type { Duration } from "../../contracts/units";
 import type { CasePreconditions, CaseStep } from "../../scripts/drill/case";
-import type { DuplicateCounts, RunningInterval } from "../../scripts/drill/result";
-import type { Evidence, RecordEvent, RunningWorker, DrillLab } from "../../scripts/drill/drill-lab";
+import type { DuplicateCounts, WorkerRunningInterval } from "../../scripts/drill/result";
+import type { DrillCaseEvidence, TimelineEventRecorder, RunningWorker, DrillLab } from "../../scripts/drill/drill-lab";
 import { Interrupted } from "../../scripts/command/errors";
 
 export const NO_DUPLICATES: DuplicateCounts = {
@@ -20,7 +20,7 @@ export class SceneDouble implements DrillLab {
   /** The actions performed, in order. */
   readonly log: string[] = [];
   /** Stretches of the workers. The last one of each policy is still running. */
-  stretches: RunningInterval[] = [];
+  stretches: WorkerRunningInterval[] = [];
   broken = new Set<string>();
   /** How long a fault leaves the lease without a worker; null: it never stops. */
   replacedAfterMs: number | null = 30_000;
@@ -45,11 +45,11 @@ export class SceneDouble implements DrillLab {
     this.begin("plain", "server-1", 0);
   }
 
-  begin(policy: RunningInterval["policy"], node: string, from = this.time): void {
+  begin(policy: WorkerRunningInterval["policy"], node: string, from = this.time): void {
     this.stretches.push({ policy, instance: `${policy}-${(this.count += 1)}`, node, from, to: Infinity, ticks: 1 });
   }
 
-  stopWorker(policy: RunningInterval["policy"], at = this.time): void {
+  stopWorker(policy: WorkerRunningInterval["policy"], at = this.time): void {
     this.stretches = this.stretches.map((stretch) =>
       stretch.policy === policy && stretch.to === Infinity ? { ...stretch, to: at } : stretch,
     );
@@ -78,7 +78,7 @@ export class SceneDouble implements DrillLab {
     return {
       from,
       abandon: async () => void this.log.push("abandon"),
-      end: async (to: number): Promise<Evidence> => {
+      end: async (to: number): Promise<DrillCaseEvidence> => {
         this.log.push("end");
         if (this.failsIn === "end") throw new Error("the ticks on server-2 cannot be read");
         const stretches = this.stretches
@@ -98,7 +98,7 @@ export class SceneDouble implements DrillLab {
       },
     };
   };
-  readonly perform = async (step: Exclude<CaseStep, { readonly wait: Duration }>, mark: RecordEvent) => {
+  readonly perform = async (step: Exclude<CaseStep, { readonly wait: Duration }>, mark: TimelineEventRecorder) => {
     const what = "act" in step ? step.act : step.fault;
     if (this.failsIn === "perform") {
       this.broken.add(what);

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { DrillClock } from "../../scripts/drill/clock";
-import { TickReader } from "../../scripts/drill/tick-reader";
-import { TickRecord } from "../../scripts/drill/tick-record";
-import { Engine } from "../../scripts/systems/docker";
+import { HeartbeatTickReader } from "../../scripts/drill/tick-reader";
+import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
+import { DockerClient } from "../../scripts/systems/docker";
 import type { Machine } from "../../scripts/systems/lab/machines";
 
 const hasPython = spawnSync("python3", ["--version"], { stdio: "ignore" }).status === 0;
@@ -22,7 +22,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
   const shim = join(folder, "engine");
   const pidFile = join(folder, "pid");
   const node: Machine = { name: "server-1", container: "c", address: "100.127.0.11", role: "node", published: [] };
-  let reader: TickReader;
+  let reader: HeartbeatTickReader;
 
   beforeAll(() => {
     mkdirSync(data, { recursive: true });
@@ -34,9 +34,15 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
 
   test("streams complete lines, holds back a partial line, reads only the tail of an old file, and knows when it has caught up", async () => {
     writeFileSync(file, Array.from({ length: 1_000 }, (_, i) => tick(i)).join(""));
-    const record = new TickRecord();
+    const record = new HeartbeatTickStore();
     const clock = new DrillClock();
-    reader = new TickReader({ engine: new Engine([shim]), nodes: [node], dataDir: folder, record, clock });
+    reader = new HeartbeatTickReader({
+      engine: new DockerClient([shim]),
+      nodes: [node],
+      dataDir: folder,
+      record,
+      clock,
+    });
     reader.start();
     await reader.waitUntilCaughtUp();
     const [old] = record.stretches(0, Infinity);
@@ -68,9 +74,9 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     const crowd = join(folder, "alloc", "a-2", "alloc", "data");
     mkdirSync(crowd, { recursive: true });
     for (const name of many) writeFileSync(join(crowd, name), tick(1).replace("host/7/ab", name));
-    const record = new TickRecord();
-    reader = new TickReader({
-      engine: new Engine([shim]),
+    const record = new HeartbeatTickStore();
+    reader = new HeartbeatTickReader({
+      engine: new DockerClient([shim]),
       nodes: [node],
       dataDir: folder,
       record,
@@ -92,11 +98,11 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
   });
 
   test("reports an unreadable node, because it is unknown what ran there", async () => {
-    reader = new TickReader({
-      engine: new Engine([shim]),
+    reader = new HeartbeatTickReader({
+      engine: new DockerClient([shim]),
       nodes: [{ ...node, name: "server-2" }],
       dataDir: folder,
-      record: new TickRecord(),
+      record: new HeartbeatTickStore(),
       clock: new DrillClock(),
     });
     jest.spyOn(Date, "now").mockImplementation(

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { cpus } from "node:os";
 import { Duration } from "../../contracts/units";
-import { startLoad } from "../../scripts/lab/load/generator";
+import { startLoadTest } from "../../scripts/lab/load/generator";
 import { pollUntil } from "../../scripts/command/poll";
 import { describeUnless } from "../systems/terraform/terraform";
 import { labMissing } from "./lab-fixture";
@@ -37,7 +37,7 @@ export async function findCarriedRate(url: string): Promise<void> {
   }
   process.env.GVFX_E2E_RATE = "0";
   for (const rate of RATES) {
-    const idle = await idleDuring(startLoad({ url, rate, duration: Duration.seconds(8) }).done);
+    const idle = await idleDuring(startLoadTest({ url, rate, duration: Duration.seconds(8) }).done);
     process.stderr.write(`${rate} requests a second leave ${(100 * idle).toFixed(0)} % of this machine\n`);
     if (idle < IDLE_SHARE) continue;
     process.env.GVFX_E2E_RATE = String(rate);

@@ -1,6 +1,10 @@
 /** The worker's ingestion and the API's orders, counted in the database and at the exchange. */
 import { readFileSync } from "node:fs";
-import { findDuplicateRuns, findGaps, findOverlaps } from "../../lab/doubles/backend/ingestion-faults";
+import {
+  findDuplicateRuns,
+  findIngestionGaps,
+  findIngestionOverlaps,
+} from "../../lab/doubles/backend/ingestion-faults";
 import { FEEDS } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
@@ -44,9 +48,9 @@ describeUnless(labMissing(), "ingestion and orders", () => {
     await new Promise((done) => setTimeout(done, 35_000));
     const runs = await runsSince(since);
     expect(runs.length).toBeGreaterThan(7);
-    expect(findOverlaps(runs)).toEqual([]);
+    expect(findIngestionOverlaps(runs)).toEqual([]);
     expect(findDuplicateRuns(runs)).toEqual([]);
-    expect(findGaps(runs, 5_000)).toEqual([]);
+    expect(findIngestionGaps(runs, 5_000)).toEqual([]);
     expect(new Set(runs.map((row) => row.instance)).size).toBe(1);
   }, 60_000);
 

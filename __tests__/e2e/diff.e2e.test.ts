@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
-import { OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { providerCredentials } from "../../scripts/systems/lab/variables";
 import { STACK_IDS } from "../../contracts/stacks";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -26,7 +26,7 @@ const gvfxDiff = (args: readonly string[], accept: readonly number[], name = LAB
   run(process.execPath, ["scripts/gvfx.mjs", "diff", ...args], { env: { ...GVFX_LAB, GVFX_ENV: name }, accept });
 const barePlan = () =>
   run("terraform", ["plan", "-detailed-exitcode", "-input=false", "-no-color", "-lock=false"], {
-    cwd: join(OUTPUT_FOLDER, "stacks", "app"),
+    cwd: join(LAB_SYNTH_OUTPUT_FOLDER, "stacks", "app"),
     env: { CHECKPOINT_DISABLE: "1", ...providerCredentials(environment, "app") },
     accept: [0],
   });

@@ -14,8 +14,8 @@ import type { RestoreReport } from "../../scripts/data/restore/report";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/existing-cluster";
 import { readLabAccess } from "../../scripts/systems/lab/credentials";
-import type { Side } from "../../scripts/systems/sides";
-import { fingerprint } from "../../scripts/systems/ssh";
+import type { CutoverSide } from "../../scripts/systems/sides";
+import { hostKeyFingerprint } from "../../scripts/systems/ssh";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
 import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
@@ -65,7 +65,7 @@ function initFlags(): string {
   };
   return [
     "--nodes server-1,server-2 --witness witness --ssh-user root --legacy trader@legacy --adopt-nomad",
-    `--host-keys ${Object.values(readLabAccess(environment).hostKeys).map(fingerprint).join(",")}`,
+    `--host-keys ${Object.values(readLabAccess(environment).hostKeys).map(hostKeyFingerprint).join(",")}`,
     `--registry ${images.registry.host} --releases http://${lab.existing!.releases}`,
     ...Object.entries(settings).map(([path, value]) => `--set ${quoted(`${path}=${JSON.stringify(value)}`)}`),
   ].join(" ");
@@ -243,7 +243,7 @@ describeUnless(labMissing(), "existing machines", () => {
     await onLaptop(`${GVFX} data coverage --gold --wait 4m`);
   });
 
-  const cutover = (command: string, state: string, side: Side): void =>
+  const cutover = (command: string, state: string, side: CutoverSide): void =>
     step(`cutover ${command} leaves one worker, on ${side}`, 12, async () => {
       await type(`${GVFX} cutover ${command}`);
       expect(await readCutoverState()).toBe(state);

@@ -9,7 +9,7 @@ import { JOBS } from "../../contracts/services";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import type { CutoverStatus } from "../../scripts/migration/cutover/format";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
-import type { Side } from "../../scripts/systems/sides";
+import type { CutoverSide } from "../../scripts/systems/sides";
 import { run, type RunOptions } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { HaltScenario } from "./halt-scenario";
@@ -83,7 +83,7 @@ async function expectNoClaim(): Promise<void> {
   expect({ status, text }).toEqual({ status: 404, text: "" });
 }
 
-const expectOneWorker = (side: Side, down?: string) => ticks().expectOneWorker(side, down);
+const expectOneWorker = (side: CutoverSide, down?: string) => ticks().expectOneWorker(side, down);
 
 const isNoWorkerPage = ({ kind, severity, summary }: ReceivedAlert) =>
   kind === "one-worker" && severity === "critical" && summary.includes("NO WORKER RUNS");

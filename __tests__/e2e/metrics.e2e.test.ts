@@ -4,13 +4,13 @@ import { alertRules } from "../../constructs/metrics/rules";
 import { screen } from "../../constructs/metrics/screen";
 import { nodeWithoutData } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
-import { publishedAddress, labMachines } from "../../scripts/systems/lab/machines";
+import { findPublishedPortAddress, listLabMachines } from "../../scripts/systems/lab/machines";
 import { describeUnless } from "../systems/terraform/terraform";
 import { askApp, environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./lab-fixture";
 
 const at = (machine: string, port: number): string =>
-  `http://${publishedAddress(
-    labMachines(environment, lab).find(({ name }) => name === machine)!,
+  `http://${findPublishedPortAddress(
+    listLabMachines(environment, lab).find(({ name }) => name === machine)!,
     port,
   )}`;
 const own = nodeWithoutData(environment).name;

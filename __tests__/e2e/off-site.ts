@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { LAB_S3 } from "../../environments/lab-s3";
-import { Engine } from "../../scripts/systems/docker";
+import { DockerClient } from "../../scripts/systems/docker";
 import { awaitStream, backup, type Fingerprint } from "./backups";
 import { askConsul, eventually, gvfxData, gvfxLab, gvfxLease, lab, LAB, namespace } from "./lab-fixture";
 import { GVFX, Operator } from "./runbook";
@@ -15,7 +15,7 @@ const S3 = "gvfx-offsite-s3";
 const S3_KEYS = { BACKUP_S3_KEY_ID: "offsite-key", BACKUP_S3_SECRET_KEY: "offsite-secret" };
 const REPORTS = ".gvfx/lab/data/restore";
 const KEYS = kvPaths(namespace);
-const engine = new Engine();
+const engine = new DockerClient();
 
 export const removeS3 = () => engine.call(["rm", "--force", "--volumes", S3]);
 export const attachS3 = () => engine.text(["network", "connect", "--ip", LAB_S3.address, lab.network.name, S3]);

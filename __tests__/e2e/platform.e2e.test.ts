@@ -5,15 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import tls from "node:tls";
 import { imageReference, IMAGE_ROLES } from "../../contracts/images";
-import { findDuplicateRuns, findOverlaps } from "../../lab/doubles/backend/ingestion-faults";
+import { findDuplicateRuns, findIngestionOverlaps } from "../../lab/doubles/backend/ingestion-faults";
 import { JOBS, jobsOf, type JobName } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import { LabRegistry } from "../../scripts/lab/registry";
-import { listSshEndpoints, writeSshLogin } from "../../scripts/systems/lab/ssh-login";
+import { listSshEndpoints, writeSshLoginFiles } from "../../scripts/systems/lab/ssh-login";
 import { LabSecrets } from "../../scripts/lab/secrets";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import type { HandoverResult } from "../../scripts/worker/handover";
-import { LAB_STACKS, OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -216,7 +216,7 @@ describeUnless(labMissing(), "the lab", () => {
   });
 
   test("the legacy host accepts SSH with its pinned key, and runs its hand-started processes except the worker, which Nomad runs", async () => {
-    const options = writeSshLogin(environment, lab, access());
+    const options = writeSshLoginFiles(environment, lab, access());
     const legacy = listSshEndpoints(environment, lab).find(({ machine }) => machine === "legacy")!;
     const { output } = await run("ssh", [
       ...options,
@@ -337,7 +337,7 @@ describeUnless(labMissing(), "the lab", () => {
       const again = new Date();
       await eventually(30, async () => expect((await runsSince(again)).length).toBeGreaterThanOrEqual(7));
       const runs = await runsSince(since);
-      expect(findOverlaps(runs)).toEqual([]);
+      expect(findIngestionOverlaps(runs)).toEqual([]);
       expect(findDuplicateRuns(runs)).toEqual([]);
       expect(new Set(runs.map((row) => row.instance)).size).toBe(2);
       // Only a Consul key changed: nothing was redeployed or restarted.
@@ -398,7 +398,7 @@ describeUnless(labMissing(), "the lab", () => {
       try {
         writeFileSync(
           join(folder, "cdk.tf.json"),
-          readFileSync(join(OUTPUT_FOLDER, "stacks", stack, "cdk.tf.json"), "utf8").replaceAll(
+          readFileSync(join(LAB_SYNTH_OUTPUT_FOLDER, "stacks", stack, "cdk.tf.json"), "utf8").replaceAll(
             "../../../.gvfx/state/lab",
             join(folder, "nowhere"),
           ),
@@ -422,7 +422,7 @@ describeUnless(labMissing(), "the lab", () => {
     const files = [
       ...readdirSync(".gvfx/state/lab").map((file) => `.gvfx/state/lab/${file}`),
       ...readdirSync(".gvfx/lab/logs").map((file) => `.gvfx/lab/logs/${file}`),
-      ...LAB_STACKS.map((stack) => `${OUTPUT_FOLDER}/stacks/${stack}/cdk.tf.json`),
+      ...LAB_STACKS.map((stack) => `${LAB_SYNTH_OUTPUT_FOLDER}/stacks/${stack}/cdk.tf.json`),
     ];
     // Verifies the search on a text that does contain a secret.
     expect(values.filter((value) => `x${values[0]}x`.includes(value))).toHaveLength(1);

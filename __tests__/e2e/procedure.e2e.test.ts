@@ -5,7 +5,12 @@
 import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
-import { findDuplicateRuns, findGaps, findOverlaps, type Gap } from "../../lab/doubles/backend/ingestion-faults";
+import {
+  findDuplicateRuns,
+  findIngestionGaps,
+  findIngestionOverlaps,
+  type IngestionGap,
+} from "../../lab/doubles/backend/ingestion-faults";
 import type { CutoverStatus } from "../../scripts/migration/cutover/format";
 import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
 import { formatLoadResult } from "../../scripts/lab/load/tally";
@@ -129,7 +134,7 @@ async function load(): Promise<{ readonly end: () => Promise<Suffered> }> {
 
 describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back", () => {
   let before: { readonly traffic: string; readonly sections: string };
-  let rehearsal: { readonly seconds: number; readonly longGaps: readonly Gap[] } | undefined;
+  let rehearsal: { readonly seconds: number; readonly longGaps: readonly IngestionGap[] } | undefined;
 
   beforeAll(async () => {
     before = { traffic: await key(traffic), sections: await key(sections) };
@@ -180,12 +185,12 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
         users = await under.end();
       }
       const runs = await runsSince(since);
-      rehearsal = { seconds, longGaps: findGaps(runs, INGESTION_GAP_GOAL_MS) };
+      rehearsal = { seconds, longGaps: findIngestionGaps(runs, INGESTION_GAP_GOAL_MS) };
       says(
-        `rehearsal: ${seconds.toFixed(0)} s; ${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, longest gap ${Math.max(0, ...findGaps(runs, 0).map(({ ms }) => ms))} ms`,
+        `rehearsal: ${seconds.toFixed(0)} s; ${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, longest gap ${Math.max(0, ...findIngestionGaps(runs, 0).map(({ ms }) => ms))} ms`,
       );
       expect(new Set(runs.map(({ instance }) => instance)).size).toBeGreaterThanOrEqual(4);
-      expect({ overlaps: findOverlaps(runs), duplicateRuns: findDuplicateRuns(runs) }).toEqual({
+      expect({ overlaps: findIngestionOverlaps(runs), duplicateRuns: findDuplicateRuns(runs) }).toEqual({
         overlaps: [],
         duplicateRuns: [],
       });
@@ -216,7 +221,10 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
       const { state, steps } = await status();
       expect([state, killed.length]).toEqual(["back", steps.length]);
       expect([await key(traffic), await key(workerOwner)]).toEqual(["legacy", "legacy"]);
-      expect({ users, overlaps: findOverlaps(await runsSince(since)) }).toEqual({ users: NOTHING_LOST, overlaps: [] });
+      expect({ users, overlaps: findIngestionOverlaps(await runsSince(since)) }).toEqual({
+        users: NOTHING_LOST,
+        overlaps: [],
+      });
     },
     A_WAY_MS,
   );
@@ -235,7 +243,10 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
       const { state, steps } = await status();
       expect([state, killed.length]).toEqual(["done", steps.length]);
       expect([await key(traffic), await key(sections), await key(workerOwner)]).toEqual(["nomad", "open", "nomad"]);
-      expect({ users, overlaps: findOverlaps(await runsSince(since)) }).toEqual({ users: NOTHING_LOST, overlaps: [] });
+      expect({ users, overlaps: findIngestionOverlaps(await runsSince(since)) }).toEqual({
+        users: NOTHING_LOST,
+        overlaps: [],
+      });
     },
     2 * A_WAY_MS,
   );

@@ -5,10 +5,10 @@ import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { kvPaths } from "../../contracts/kv";
 import { SECTIONS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
-import { sectionsOptions } from "../../scripts/health/acceptance/options";
+import { resolveSectionCheckOptions } from "../../scripts/health/acceptance/options";
 import { runAcceptanceChecks } from "../../scripts/health/acceptance/result";
 import { sectionChecks } from "../../scripts/health/acceptance/sections";
-import { readAppSource, checkoutImageNames } from "../../scripts/lab/app-source";
+import { readAppSource, listImagesBuiltFromCheckout } from "../../scripts/lab/app-source";
 import { FRONTEND_PROXY_PREFIX } from "../../scripts/systems/app/request";
 import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
@@ -31,7 +31,7 @@ const CHART_HISTORY = Duration.minutes(5_100);
 const source = readAppSource(process.env);
 const missing = (image: string) =>
   labMissing() ??
-  (source && checkoutImageNames(source).includes(image) ? undefined : `GVFX_APP_SOURCE gives no ${image}`);
+  (source && listImagesBuiltFromCheckout(source).includes(image) ? undefined : `GVFX_APP_SOURCE gives no ${image}`);
 
 describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set"), "a lab with the app", () => {
   test("has every image on both nodes before it deploys a job", () => {
@@ -122,7 +122,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
   });
 
   test("sections fails for a catalog that the image was not built with", async () => {
-    const options = await sectionsOptions(connect(environment, {}), "open");
+    const options = await resolveSectionCheckOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
     const routes = sectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
     const checked = await runAcceptanceChecks(routes, new AbortController().signal);

@@ -3,10 +3,10 @@
  * a lost machine.
  */
 import { Duration } from "../../contracts/units";
-import { runCell, isSilentOutage } from "../../scripts/drill/recovery/cell";
+import { runRecoveryMatrixCell, isSilentOutage } from "../../scripts/drill/recovery/cell";
 import { openRecoveryLab } from "../../scripts/drill/recovery/lab";
-import { quickCells } from "../../scripts/drill/recovery/matrix";
-import { Engine } from "../../scripts/systems/docker";
+import { listQuickModeMatrixCells } from "../../scripts/drill/recovery/matrix";
+import { DockerClient } from "../../scripts/systems/docker";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
 
@@ -14,7 +14,9 @@ import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture
 const CELL_TAKES = Duration.minutes(13);
 /** Faults that once left something down permanently or for minutes. The others would take ten more minutes. */
 const NEEDED_A_HAND = ["vault", "engine", "power"];
-const cells = quickCells().filter(({ fault }) => process.env.GVFX_E2E === "all" || NEEDED_A_HAND.includes(fault.id));
+const cells = listQuickModeMatrixCells().filter(
+  ({ fault }) => process.env.GVFX_E2E === "all" || NEEDED_A_HAND.includes(fault.id),
+);
 const say = (line: string): void => void process.stderr.write(`  ${line}\n`);
 
 describeUnless(labMissing(), "all comes back by itself", () => {
@@ -31,7 +33,7 @@ describeUnless(labMissing(), "all comes back by itself", () => {
   test.each(cells.map((cell) => [`${cell.fault.id} away for ${cell.lasts}, ${cell.moment.id}`, cell] as const))(
     "%s",
     async (_title, cell) => {
-      const result = await runCell(cell, opened.scene);
+      const result = await runRecoveryMatrixCell(cell, opened.scene);
       say(JSON.stringify(result));
       expect(result).toMatchObject({ problems: [], twoWorkersMs: 0 });
       expect(isSilentOutage(result)).toBe(false);
@@ -45,7 +47,7 @@ describeUnless(labMissing(), "a witness that is lost with all that it held", () 
   test(
     "is recreated by one deploy, joins with its own key, and votes",
     async () => {
-      const engine = new Engine();
+      const engine = new DockerClient();
       const usedKeys = async (): Promise<number> => {
         const keys = await engine.text([
           "exec",

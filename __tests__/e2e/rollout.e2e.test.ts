@@ -5,11 +5,11 @@
 import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { startLoad } from "../../scripts/lab/load/generator";
+import { startLoadTest } from "../../scripts/lab/load/generator";
 import { formatLoadResult, type LoadResult } from "../../scripts/lab/load/tally";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { run } from "../../scripts/systems/run";
-import { OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { lab as labInput } from "../../environments/lab";
 import { parseEnvironment } from "../../environments/parse";
@@ -47,7 +47,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     await new LabRegistry(environment, lab, { ...lab.sources, backend: image }).distribute(() => undefined);
     await synthesizeLab();
     const stop = new AbortController();
-    const load = startLoad({
+    const load = startLoadTest({
       url: GATEWAY,
       rate: carriedRate(),
       reads: ["/health"],
@@ -133,7 +133,7 @@ describeUnderLoad("a new version of the api, under load", () => {
       });
       const before = await version();
       const began = Date.now();
-      synthesize(edited, OUTPUT_FOLDER);
+      synthesize(edited, LAB_SYNTH_OUTPUT_FOLDER);
       await terraform.apply("app");
       seconds = (Date.now() - began) / 1_000;
       process.stderr.write(`a changed setting: ${seconds.toFixed(1)} s\n`);

@@ -8,7 +8,7 @@ import type { Environment } from "../../environments/schema";
 import { request, Unreachable } from "../../scripts/systems/http";
 import { readStackOutputs } from "../../scripts/systems/lab/credentials";
 import { run } from "../../scripts/systems/run";
-import { LAB_STACKS, OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";
 import { synthesize } from "../../synth";
@@ -137,7 +137,7 @@ describeUnderLoad("rotation, under load", () => {
       ...environment,
       nomad: { ...environment.nomad, certificateRenewal: environment.nomad.certificateValidity },
     };
-    synthesize(near, OUTPUT_FOLDER);
+    synthesize(near, LAB_SYNTH_OUTPUT_FOLDER);
     try {
       quiet(await underLoad("certificates, by a deploy", () => terraform.apply("foundation")));
     } finally {

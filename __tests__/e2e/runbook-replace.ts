@@ -5,7 +5,7 @@ import { JOBS } from "../../contracts/services";
 import { nodeWithoutData } from "../../environments/schema";
 import { nodeLossRunbook } from "../../scripts/build/runbooks/node-loss";
 import { deployStack } from "../../scripts/deploy/deploy";
-import { Engine } from "../../scripts/systems/docker";
+import { DockerClient } from "../../scripts/systems/docker";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { A_BACKUP } from "./backups";
 import { eventually, namespace, nomadJson, running } from "./lab-fixture";
@@ -16,7 +16,7 @@ import type { Operator } from "./runbook";
  * @param disks pattern of the volumes that are lost; all by default
  */
 export async function prepareMachines({ env }: Operator, names: readonly string[], disks = ""): Promise<void> {
-  const engine = new Engine();
+  const engine = new DockerClient();
   for (const container of names.map(containerName)) {
     await engine.text(["rm", "--force", "--volumes", container]);
     await engine.text([

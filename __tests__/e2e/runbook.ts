@@ -12,7 +12,7 @@ import type { Environment } from "../../environments/schema";
 import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../scripts/build/runbooks/runbook";
 import { sshCommandForServer } from "../../scripts/build/runbooks/shell";
 import { readLabAccess, readStackOutputs } from "../../scripts/systems/lab/credentials";
-import { writeSshLogin } from "../../scripts/systems/lab/ssh-login";
+import { writeSshLoginFiles } from "../../scripts/systems/lab/ssh-login";
 import { run } from "../../scripts/systems/run";
 
 export const GVFX = "npm run gvfx --";
@@ -138,7 +138,9 @@ export class Operator {
     const command = on ? `${sshCommandForServer(this.env, on)} ${quoted(typed)}` : typed;
     // Stands in for the operator's SSH agent and known_hosts.
     const isUp = readStackOutputs(this.env, "lab") !== undefined;
-    const login = isUp ? writeSshLogin(this.env, this.env.lab!, readLabAccess(this.env)).map(quoted).join(" ") : "";
+    const login = isUp
+      ? writeSshLoginFiles(this.env, this.env.lab!, readLabAccess(this.env)).map(quoted).join(" ")
+      : "";
     const line = `ssh() { command ssh -o ConnectTimeout=10 ${login} "$@"; }; stty cols 200; ${command}`;
     const began = Date.now();
     const child = spawn("script", ["-qec", line, "/dev/null"], { env: this.variables });

@@ -3,15 +3,15 @@
  * fault.
  */
 import { Duration } from "../../contracts/units";
-import { CASES } from "../../scripts/drill/cases";
+import { DRILL_CASES } from "../../scripts/drill/cases";
 import { formatRunOutcome } from "../../scripts/drill/drill";
 import { openDrillLab, type OpenedDrillLab } from "../../scripts/drill/local-lab";
-import { hasRunPassed, type CaseRun } from "../../scripts/drill/result";
+import { hasRunPassed, type DrillCaseRun } from "../../scripts/drill/result";
 import { runCase } from "../../scripts/drill/run-case";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
 
-const SMOKE = CASES.filter(({ smoke }) => smoke);
+const SMOKE = DRILL_CASES.filter(({ smoke }) => smoke);
 /** Timeout for one case: the sum of the bounds for arranging, observing, the fault, healing and recovery. */
 const CASE_TAKES = Duration.minutes(8);
 
@@ -19,7 +19,7 @@ const says = (line: string) => process.stderr.write(`${line}\n`);
 
 describeUnless(labMissing(), "the worker is one", () => {
   let opened: OpenedDrillLab;
-  const runs: CaseRun[] = [];
+  const runs: DrillCaseRun[] = [];
 
   beforeAll(async () => {
     await gvfxLab("heal");

@@ -16,7 +16,7 @@ import { sourceImagesByRole } from "../../scripts/lab/app-source";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { connect } from "../../scripts/systems/connect";
-import { Engine } from "../../scripts/systems/docker";
+import { DockerClient } from "../../scripts/systems/docker";
 import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -42,7 +42,7 @@ const CHECKOUT = process.cwd();
 const FOLDER = join(tmpdir(), "gvfx-total-loss");
 const PASSPHRASE = "correct horse battery staple";
 const KEYS = kvPaths(namespace);
-const engine = new Engine();
+const engine = new DockerClient();
 
 const kitFile = (name: string): string => join(FOLDER, `${name}.age`);
 const withKit = (kit: string, next = "") => ({

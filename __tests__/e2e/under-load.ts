@@ -1,10 +1,10 @@
 /** Measures the effect of a cluster operation on users, the servers' quorum and the worker. */
-import { findGaps, findOverlaps } from "../../lab/doubles/backend/ingestion-faults";
+import { findIngestionGaps, findIngestionOverlaps } from "../../lab/doubles/backend/ingestion-faults";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
-import { startLoad } from "../../scripts/lab/load/generator";
+import { startLoadTest } from "../../scripts/lab/load/generator";
 import type { LoadResult } from "../../scripts/lab/load/tally";
-import { labMachines, nomadServers, publishedAddress } from "../../scripts/systems/lab/machines";
+import { listLabMachines, filterNomadServers, findPublishedPortAddress } from "../../scripts/systems/lab/machines";
 import { carriedRate } from "./carried-rate";
 import { access, apiToken, environment, lab, runsSince } from "./lab-fixture";
 
@@ -54,7 +54,7 @@ export interface Users {
 export async function startUsers(): Promise<{ readonly end: () => Promise<Users> }> {
   const stop = new AbortController();
   const rate = carriedRate();
-  const api = startLoad({
+  const api = startLoadTest({
     url: API,
     rate: rate * SHARES.api,
     reads: ["/health"],
@@ -62,7 +62,7 @@ export async function startUsers(): Promise<{ readonly end: () => Promise<Users>
     token: await apiToken(),
     signal: stop.signal,
   });
-  const frontend = startLoad({ url: FRONTEND, rate: rate * SHARES.frontend, reads: ["/"], signal: stop.signal });
+  const frontend = startLoadTest({ url: FRONTEND, rate: rate * SHARES.frontend, reads: ["/"], signal: stop.signal });
   return {
     end: async () => {
       stop.abort();
@@ -104,8 +104,8 @@ export async function underLoad(what: string, work: () => Promise<unknown>): Pro
     lost,
     repeated,
     ...(await quorum),
-    overlaps: findOverlaps(runs).length,
-    longestGapMs: Math.max(0, ...findGaps(runs, 0).map(({ ms }) => ms)),
+    overlaps: findIngestionOverlaps(runs).length,
+    longestGapMs: Math.max(0, ...findIngestionGaps(runs, 0).map(({ ms }) => ms)),
   };
   const { failed } = measured;
   process.stderr.write(
@@ -117,8 +117,8 @@ export async function underLoad(what: string, work: () => Promise<unknown>): Pro
 }
 
 async function watchServers(signal: AbortSignal): Promise<Pick<Measured, "smallestQuorum" | "leaderlessMs">> {
-  const servers = nomadServers(labMachines(environment, lab)).map((machine) =>
-    publishedAddress(machine, CLUSTER_PORTS.nomadHttp)!,
+  const servers = filterNomadServers(listLabMachines(environment, lab)).map((machine) =>
+    findPublishedPortAddress(machine, CLUSTER_PORTS.nomadHttp)!,
   );
   let [smallestQuorum, leaderlessMs] = [servers.length, 0];
   let led = Date.now();

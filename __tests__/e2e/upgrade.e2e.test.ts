@@ -16,7 +16,7 @@ import { PROGRAM_CACHE } from "../../constructs/cluster/paths";
 import { containerName } from "../../constructs/lab/names";
 import type { Environment } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
-import { OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { synthesize } from "../../synth";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -93,7 +93,7 @@ describeUnless(
       },
     });
     const deploy = async (versions: Versions): Promise<void> => {
-      synthesize(at(versions), OUTPUT_FOLDER);
+      synthesize(at(versions), LAB_SYNTH_OUTPUT_FOLDER);
       await terraform.apply("foundation");
     };
     /** Returns the versions that the agents report. */

@@ -2,19 +2,19 @@
 import { pollUntil } from "../../scripts/command/poll";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { DrillClock } from "../../scripts/drill/clock";
-import type { RunningInterval } from "../../scripts/drill/result";
-import { parseTicks, groupTicksIntoIntervals } from "../../scripts/drill/analysis-ticks";
-import { TickReader } from "../../scripts/drill/tick-reader";
-import { TickRecord } from "../../scripts/drill/tick-record";
-import { Engine } from "../../scripts/systems/docker";
-import { labMachines } from "../../scripts/systems/lab/machines";
-import type { Side } from "../../scripts/systems/sides";
+import type { WorkerRunningInterval } from "../../scripts/drill/result";
+import { parseHeartbeatTicks, groupTicksIntoIntervals } from "../../scripts/drill/analysis-ticks";
+import { HeartbeatTickReader } from "../../scripts/drill/tick-reader";
+import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
+import { DockerClient } from "../../scripts/systems/docker";
+import { listLabMachines } from "../../scripts/systems/lab/machines";
+import type { CutoverSide } from "../../scripts/systems/sides";
 import { environment, inMachine, lab, onLegacy } from "./lab-fixture";
 
 const LEGACY_FOLDER = "/var/tmp";
 const TICKS_WITHIN_MS = 180_000;
 
-export const sideOf = ({ node }: RunningInterval): Side => (node === "legacy" ? "legacy" : "nomad");
+export const sideOf = ({ node }: WorkerRunningInterval): CutoverSide => (node === "legacy" ? "legacy" : "nomad");
 
 /** Restarts the legacy worker with ticks, which the double writes by default only under Nomad. */
 export async function enableLegacyTicks(): Promise<void> {
@@ -27,14 +27,14 @@ export async function enableLegacyTicks(): Promise<void> {
 
 export class WorkerTicks {
   readonly clock = new DrillClock();
-  private readonly record = new TickRecord();
+  private readonly record = new HeartbeatTickStore();
   /** One tick reader per node, so that a lost node does not block the other. */
-  private readonly readers = labMachines(environment, lab)
+  private readonly readers = listLabMachines(environment, lab)
     .filter(({ role }) => role === "node")
     .map((node) => ({
       node: node.name,
-      reader: new TickReader({
-        engine: new Engine(),
+      reader: new HeartbeatTickReader({
+        engine: new DockerClient(),
         nodes: [node],
         dataDir: environment.nomad.dataDir,
         record: this.record,
@@ -51,12 +51,12 @@ export class WorkerTicks {
    * @param down a node that is powered off; its ticks were streamed while it ran
    * @throws Error when another node's ticks cannot be read
    */
-  async read(down?: string): Promise<RunningInterval[]> {
+  async read(down?: string): Promise<WorkerRunningInterval[]> {
     await Promise.all(this.readers.filter(({ node }) => node !== down).map(({ reader }) => reader.waitUntilCaughtUp()));
     this.record.checkReadable();
     const files = [LEGACY_FOLDER, "-maxdepth", "1", "-name", "ticks.*.log"];
     const { output } = await inMachine("legacy", "find", ...files, "-exec", "cat", "{}", "+");
-    const { ticks, unreadable } = parseTicks(output);
+    const { ticks, unreadable } = parseHeartbeatTicks(output);
     // The running worker may be in the middle of a line.
     expect(unreadable.slice(1)).toEqual([]);
     return [...this.record.stretches(0, Infinity), ...groupTicksIntoIntervals("plain", "legacy", ticks)].sort(
@@ -65,7 +65,7 @@ export class WorkerTicks {
   }
 
   /** Waits for new ticks. They must be of one worker on that side, and no two workers may have overlapped so far. */
-  async expectOneWorker(side: Side, down?: string): Promise<void> {
+  async expectOneWorker(side: CutoverSide, down?: string): Promise<void> {
     await this.read(down);
     const since = this.clock.now();
     const stretches = await pollUntil(

@@ -5,13 +5,13 @@ import { labWithoutTailnet } from "../../environments/lab";
 import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import type { EnvironmentInput } from "../../environments/schema";
-import type { Finding } from "../../environments/schema/cross-checks";
+import type { ValidationFinding } from "../../environments/schema/cross-checks";
 import { problem } from "../command/problem";
 import { environment, staging as second } from "../jobs/worked-example";
 import { edited } from "./edit";
 import { expectRefused } from "./refused";
 
-function findings(edits: Readonly<Record<string, unknown>>): readonly Finding[] {
+function findings(edits: Readonly<Record<string, unknown>>): readonly ValidationFinding[] {
   try {
     parseEnvironment("planted", edited(production, edits));
     return [];

@@ -1,17 +1,17 @@
 import { join } from "node:path";
-import { environmentRows } from "../../scripts/build/docs/reference-environment";
+import { buildEnvironmentFieldRows } from "../../scripts/build/docs/reference-environment";
 import {
   findFieldComments,
-  membersKey,
+  buildFieldNamesKey,
   readSchemaComments,
   type SchemaComments,
 } from "../../scripts/build/docs/schema-comments";
 
 const comments = readSchemaComments(join(__dirname, "..", ".."));
-const rows = environmentRows(comments);
+const rows = buildEnvironmentFieldRows(comments);
 
 const incomplete = (from: SchemaComments): string[] =>
-  environmentRows(from)
+  buildEnvironmentFieldRows(from)
     .filter((row) => !/\w.*\.$/.test(row.description) || !/^(required|none|`.+`|\[.+\))$/.test(row.default))
     .map(({ path }) => path);
 
@@ -21,7 +21,7 @@ test("every field has a description and a default", () => {
 });
 
 test("a field without a comment is reported", () => {
-  const planted = new Map([...comments, [membersKey(["port", "keep"]), { port: "Dashboard port." }]]);
+  const planted = new Map([...comments, [buildFieldNamesKey(["port", "keep"]), { port: "Dashboard port." }]]);
   expect(incomplete(planted)).toEqual(["metrics.keep"]);
 });
 

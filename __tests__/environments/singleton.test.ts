@@ -2,7 +2,7 @@ import { longestStop, MAX_KILL_TIMEOUT, workerKillTimeout } from "../../contract
 import { loadEnvironment } from "../../environments/load";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
-import { INEQUALITIES, marginMs } from "../../environments/singleton/inequalities";
+import { LEASE_TIMING_INEQUALITIES, inequalityMarginMs } from "../../environments/singleton/inequalities";
 import { edited } from "./edit";
 import { environment, staging } from "../jobs/worked-example";
 
@@ -61,19 +61,19 @@ function messages(edits: Edits): string[] {
 const withId = (id: string) => expect.stringContaining(`[${id}] `);
 
 test("each inequality has planted defects and a unique name", () => {
-  expect(Object.keys(PLANTED).sort()).toEqual(INEQUALITIES.map(({ id }) => id).sort());
+  expect(Object.keys(PLANTED).sort()).toEqual(LEASE_TIMING_INEQUALITIES.map(({ id }) => id).sort());
   expect(
-    INEQUALITIES.filter(({ atLeast }) => atLeast.milliseconds > 0)
+    LEASE_TIMING_INEQUALITIES.filter(({ atLeast }) => atLeast.milliseconds > 0)
       .map(({ id }) => id)
       .filter((id) => !PLANTED[id].half),
   ).toEqual([]);
 });
 
-test.each(INEQUALITIES.map(({ id }) => id))("a narrow violation of %s is refused, by name", (id) => {
+test.each(LEASE_TIMING_INEQUALITIES.map(({ id }) => id))("a narrow violation of %s is refused, by name", (id) => {
   expect(messages(PLANTED[id].broken)).toContainEqual(withId(id));
 });
 
-test.each(INEQUALITIES.filter(({ id }) => PLANTED[id].half).map(({ id }) => id))(
+test.each(LEASE_TIMING_INEQUALITIES.filter(({ id }) => PLANTED[id].half).map(({ id }) => id))(
   "%s with only half a second of margin is refused, by name",
   (id) => {
     expect(messages(PLANTED[id].half!)).toContainEqual(expect.stringMatching(new RegExp(`\\[${id}\\] .* 500ms.* 1s `)));
@@ -82,9 +82,9 @@ test.each(INEQUALITIES.filter(({ id }) => PLANTED[id].half).map(({ id }) => id))
 
 test.each([environment, staging, loadEnvironment("lab")])("$name satisfies every inequality with its margin", (env) => {
   expect(
-    INEQUALITIES.filter((inequality) => marginMs(inequality, env) < inequality.atLeast.milliseconds).map(
-      ({ id }) => id,
-    ),
+    LEASE_TIMING_INEQUALITIES.filter(
+      (inequality) => inequalityMarginMs(inequality, env) < inequality.atLeast.milliseconds,
+    ).map(({ id }) => id),
   ).toEqual([]);
 });
 
@@ -98,7 +98,7 @@ test("the message names the inequality and its values", () => {
 });
 
 test("the examples of an inequality are the worked example's values", () => {
-  for (const { field, example } of INEQUALITIES) {
+  for (const { field, example } of LEASE_TIMING_INEQUALITIES) {
     const [section, name] = field.split(".") as ["lease", "ttl"];
     expect([field, production[section][name]]).toEqual([field, example]);
   }

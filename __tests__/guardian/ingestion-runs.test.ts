@@ -4,7 +4,7 @@ import {
   findUnresolvedRetryIds,
   type IngestionRun,
 } from "../../runtime/guardian/ingestion-runs";
-import { CLOSED_SUMMARY } from "../../scripts/data/convex/runs";
+import { CLOSED_RUN_ERROR_SUMMARY } from "../../scripts/data/convex/runs";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number) => new Date(NOW - seconds * 1_000).toISOString();
@@ -31,7 +31,7 @@ describe("write failures", () => {
     expect(findFailedRunIds([failed, run(400, 390), run(200, 190, { feed: "trades" })], at)).toEqual(["failed"]);
     expect(findFailedRunIds([{ ...failed, started_at: ago(600) }], at)).toEqual([]);
     // A run that a data import closed is not a write failure.
-    expect(findFailedRunIds([{ ...failed, error_summary: CLOSED_SUMMARY }], at)).toEqual([]);
+    expect(findFailedRunIds([{ ...failed, error_summary: CLOSED_RUN_ERROR_SUMMARY }], at)).toEqual([]);
   });
 
   test("the last failure does not count while a later run is in progress, so a hand-over passes but repeated failures count", () => {

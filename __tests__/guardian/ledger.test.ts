@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DeliveryQueue } from "../../runtime/guardian/delivery-queue";
-import { Ledger } from "../../runtime/guardian/ledger";
+import { CutoverLedgerWriter } from "../../runtime/guardian/ledger";
 import { double, NomadVariables, TOKENS, type Double } from "./doubles";
 
 const FOLDER = "gvfx/cutover/guardian";
@@ -20,7 +20,7 @@ afterEach(() => nomad.close());
 
 async function ledger(answer = variables.answer as Parameters<typeof double>[0]) {
   nomad = await double(answer);
-  return new Ledger(
+  return new CutoverLedgerWriter(
     { folder: FOLDER, namespace: "gvfx", writer: "0123abcd" },
     { address: nomad.url, token: TOKENS.NOMAD_TOKEN },
     { now: clock, log: (_level, message) => void logged.push(message) },
@@ -107,7 +107,7 @@ test("retries with backoff during an outage, and entries arrive in order", async
 test("the task API's Unix socket takes precedence over an address", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-"));
   nomad = await double(variables.answer, join(folder, "api.sock"));
-  const book = new Ledger(
+  const book = new CutoverLedgerWriter(
     { folder: FOLDER, namespace: "gvfx", writer: "w" },
     { socketPath: join(folder, "api.sock"), address: "http://127.0.0.1:9", token: "t" },
     { now: clock, log: (_level, message) => void logged.push(message) },

@@ -3,8 +3,8 @@
  * worker.
  */
 import fc from "fast-check";
-import { monitorSources, loadSourceStatuses } from "../../lab/doubles/backend/source-status";
-import { MonitorPassTracker } from "../../runtime/guardian/monitor-passes";
+import { runDataSourceMonitor, loadSourceStatuses } from "../../lab/doubles/backend/source-status";
+import { DataSourceMonitorTracker } from "../../runtime/guardian/monitor-passes";
 import { TriggerSampler } from "../../runtime/guardian/sampler";
 import { MemoryStore } from "../lab/backend/store-double";
 import { double } from "./doubles";
@@ -18,7 +18,7 @@ const timerTicks = (start: number, end: number, interval = 300): number[] =>
 
 /** Polls every ten seconds for two hours, and returns the times, in seconds, at which two workers were reported. */
 function detectionTimes(passes: readonly number[], { orders = [] as number[], interval = 300 } = {}): number[] {
-  const monitor = new MonitorPassTracker(interval * 1_000);
+  const monitor = new DataSourceMonitorTracker(interval * 1_000);
   return timerTicks(0, 7_200, 10).filter((now) => {
     const last = (times: readonly number[]): string => iso(Math.max(0, ...times.filter((at) => at <= now)));
     const row = { source_type: "trades", last_seen_at: last(orders), updated_at: last([...passes, ...orders]) };
@@ -102,7 +102,7 @@ test("through the API, monitor passes count, but overlapping runs and unreadable
   try {
     const samples = [await sample()];
     for (now of [60_000, 120_000, 140_000, 180_000, 200_000]) {
-      await monitorSources(store, pairs, now);
+      await runDataSourceMonitor(store, pairs, now);
       statuses = await loadSourceStatuses(store, pairs, now);
       samples.push(await sample());
     }

@@ -1,10 +1,14 @@
-import { GUARDIAN_ROLLBACK_FLAGS, CutoverSwitches, type SwitchMove } from "../../runtime/guardian/cutover-switches";
+import {
+  GUARDIAN_ROLLBACK_FLAGS,
+  CutoverSwitches,
+  type CutoverSwitchChange,
+} from "../../runtime/guardian/cutover-switches";
 import { double, KEYS, TOKENS, type Double } from "./doubles";
 import { ConsulKvDouble } from "../consul/kv-double";
 
 let consul: Double;
 let kv: ConsulKvDouble;
-const moves: SwitchMove[] = [];
+const moves: CutoverSwitchChange[] = [];
 
 async function start(owner: string, traffic: string): Promise<{ rollBack(): Promise<string> }> {
   kv = new ConsulKvDouble({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic });

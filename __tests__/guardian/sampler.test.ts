@@ -1,10 +1,11 @@
 import type { IngestionRun } from "../../runtime/guardian/ingestion-runs";
-import { sampleProbe, TriggerSampler } from "../../runtime/guardian/sampler";
+import { convertProbeToSample, TriggerSampler } from "../../runtime/guardian/sampler";
 import { Api, double, TOKENS, type Double } from "./doubles";
 
 const now = () => 1_000;
-const probeWithStatus = (status: number) => sampleProbe(Promise.resolve({ status, text: "" }), now);
-const probeWithError = (code: string) => sampleProbe(Promise.reject(Object.assign(new Error("no"), { code })), now);
+const probeWithStatus = (status: number) => convertProbeToSample(Promise.resolve({ status, text: "" }), now);
+const probeWithError = (code: string) =>
+  convertProbeToSample(Promise.reject(Object.assign(new Error("no"), { code })), now);
 
 describe("a probe", () => {
   test.each([200, 204])("with status %d is healthy", async (status) =>

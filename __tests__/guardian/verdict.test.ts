@@ -1,16 +1,26 @@
-import { evaluateTrigger, combineVerdicts, type Sample, type Trigger } from "../../runtime/guardian/verdict";
+import {
+  evaluateTrigger,
+  combineVerdicts,
+  type TriggerSample,
+  type RollbackTriggerRule,
+} from "../../runtime/guardian/verdict";
 import { environment } from "../jobs/worked-example";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
-const TRIGGER: Trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 20, missingData: "inconclusive" };
+const TRIGGER: RollbackTriggerRule = {
+  windowMs: 300_000,
+  threshold: 0.05,
+  minimumSamples: 20,
+  missingData: "inconclusive",
+};
 
 /** Builds probe samples one second apart, ending at `NOW`. */
-const probes = (successes: number, errors: number): Sample[] =>
+const probes = (successes: number, errors: number): TriggerSample[] =>
   Array.from({ length: successes + errors }, (_, i) => ({
     at: NOW - (successes + errors - 1 - i) * 1_000,
     error: i < errors,
   }));
-const missing = (n: number): Sample[] =>
+const missing = (n: number): TriggerSample[] =>
   Array.from({ length: n }, (_, i) => ({ at: NOW - (n - 1 - i) * 1_000, missing: "answered 401" }));
 
 describe("a ratio", () => {
@@ -52,7 +62,7 @@ describe("a ratio", () => {
   });
 
   test("a sample counts until it is as old as the window", () => {
-    const old: Sample = { at: NOW - 300_000, error: true };
+    const old: TriggerSample = { at: NOW - 300_000, error: true };
     const trigger = { ...TRIGGER, minimumSamples: 1 };
     expect(evaluateTrigger(trigger, [old], NOW).verdict).toBe("inconclusive");
     expect(evaluateTrigger(trigger, [{ ...old, at: old.at + 1 }], NOW).verdict).toBe("fail");
@@ -60,7 +70,12 @@ describe("a ratio", () => {
 });
 
 describe("a count", () => {
-  const trigger: Trigger = { windowMs: 600_000, threshold: 1, minimumSamples: 1, missingData: "inconclusive" };
+  const trigger: RollbackTriggerRule = {
+    windowMs: 600_000,
+    threshold: 1,
+    minimumSamples: 1,
+    missingData: "inconclusive",
+  };
   test("passes at the threshold, fails above it, and treats zero as a value", () => {
     const at = (count: number) => evaluateTrigger(trigger, [{ at: NOW, count }], NOW);
     expect([at(0), at(1), at(2)].map(({ verdict, value }) => [verdict, value])).toEqual([
@@ -89,7 +104,7 @@ test.each(Object.entries(environment.cutover.rollback))(
   (name, { window, threshold, minimumSamples, missingData }) => {
     const trigger = { windowMs: window.milliseconds, threshold, minimumSamples, missingData };
     const ratio = name.endsWith("Ratio");
-    const side = (over: boolean): Sample[] =>
+    const side = (over: boolean): TriggerSample[] =>
       ratio
         ? probes(
             ...((over ? [99 - threshold * 100, threshold * 100 + 1] : [100 - threshold * 100, threshold * 100]).map(

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { guardrailsPage } from "../../scripts/build/docs/guardrails";
+import { renderGuardrailsPage } from "../../scripts/build/docs/guardrails";
 
 const root = join(__dirname, "..", "..");
 
 test("each file that the page names exists", () => {
-  const named = [...new Set(guardrailsPage().match(/[\w@.-]+(?:\/[\w@.-]+)*\.(?:ts|json|md)\b/g))];
+  const named = [...new Set(renderGuardrailsPage().match(/[\w@.-]+(?:\/[\w@.-]+)*\.(?:ts|json|md)\b/g))];
   expect(named).toEqual(
     expect.arrayContaining([
       "constructs/guardrails/rules.ts",

@@ -1,7 +1,7 @@
 /** Which observations pass the first deploy's health check. */
 import { findDeployProblems } from "../../scripts/health/post-deploy-check";
 import type { ObservedPlatform } from "../../scripts/health/status/report";
-import { commandHints } from "../../scripts/systems/connect";
+import { createCommandHints } from "../../scripts/systems/connect";
 import { assessLease } from "../../scripts/worker/assess";
 import { leaseCommandHints } from "../../scripts/worker/lease-access";
 import type { LeaseObservation } from "../../scripts/worker/read-lease";
@@ -31,7 +31,7 @@ function beforeCutover(unleased: LeaseObservation["unleased"]): ObservedPlatform
   };
 }
 const problemsOf = (seen: ObservedPlatform): string[] =>
-  findDeployProblems(seen, commandHints(environment)).map(({ what }) => what);
+  findDeployProblems(seen, createCommandHints(environment)).map(({ what }) => what);
 
 test.each<[string, LeaseObservation["unleased"]]>([
   ["trades without the lease", ["process 12"]],

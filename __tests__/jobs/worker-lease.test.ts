@@ -13,7 +13,7 @@ import { parseEnvironment } from "../../environments/parse";
 import { lab } from "../../environments/lab";
 import { production } from "../../environments/example";
 import type { Environment, EnvironmentInput } from "../../environments/schema";
-import { singletonFindings } from "../../environments/singleton/inequalities";
+import { validateLeaseTimings } from "../../environments/singleton/inequalities";
 import { findSettingsErrors } from "../../runtime/worker-lease/settings-checks";
 import { environment, pinned, staging } from "./worked-example";
 
@@ -120,7 +120,7 @@ test("property: the lease program accepts all durations that are valid in an env
             deadAfter,
           },
         };
-        if (singletonFindings(env).length > 0) return;
+        if (validateLeaseTimings(env).length > 0) return;
         taken += 1;
         expect(findSettingsErrors(rendered(env))).toEqual([]);
       },

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { IMAGE_ROLES, parseImageLock } from "../../contracts/images";
 import { loadEnvironment } from "../../environments/load";
-import { Engine } from "../../scripts/systems/docker";
+import { DockerClient } from "../../scripts/systems/docker";
 import { LabRegistry } from "../../scripts/lab/registry";
 
 const base = loadEnvironment("lab");
@@ -60,7 +60,7 @@ const asked = (what: string) =>
     .split("\n")
     .filter((line) => line.includes(what));
 const registry = (sources = lab.sources, variables: Record<string, string> = {}) =>
-  new LabRegistry(environment, lab, sources, new Engine([program], { ...process.env, ...variables }));
+  new LabRegistry(environment, lab, sources, new DockerClient([program], { ...process.env, ...variables }));
 
 test("a pushed image is pinned by the registry's digest, and both nodes pull it by that digest", async () => {
   expect(await registry().distribute(() => undefined)).toBe(`${IMAGE_ROLES.length} of ${IMAGE_ROLES.length} pushed`);

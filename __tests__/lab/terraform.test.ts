@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../environments/load";
-import { OUTPUT_FOLDER } from "../../scripts/lab/terraform";
+import { LAB_SYNTH_OUTPUT_FOLDER } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-terraform-"));
@@ -11,7 +11,7 @@ const [home, path] = [process.cwd(), process.env.PATH];
 const said = join(folder, "said");
 
 beforeAll(() => {
-  const stack = join(folder, OUTPUT_FOLDER, "stacks", "lab");
+  const stack = join(folder, LAB_SYNTH_OUTPUT_FOLDER, "stacks", "lab");
   mkdirSync(join(stack, ".terraform"), { recursive: true });
   writeFileSync(join(stack, "cdk.tf.json"), '{"terraform":{}}');
   const program = join(folder, "terraform");

@@ -2,14 +2,14 @@ import { problem } from "../command/problem";
 import { SECRETS } from "../../contracts/secrets";
 import { loadEnvironment } from "../../environments/load";
 import { readAppSource, sourceImagesByRole } from "../../scripts/lab/app-source";
-import { formatTimingsTable } from "../../scripts/lab/command";
-import { loopbackRepository } from "../../scripts/lab/registry";
+import { formatStepTimingsTable } from "../../scripts/lab/command";
+import { toLoopbackRepository } from "../../scripts/lab/registry";
 import { run, RunFailed } from "../../scripts/systems/run";
 import { generateLabSecrets } from "../../scripts/lab/secrets";
 import { createLogReporter } from "../../scripts/procedure/reporter";
 import { runProcedure } from "../../scripts/procedure/runner";
 import type { Steps } from "../../scripts/procedure/step";
-import { formatComponentsTable } from "../../scripts/lab/up";
+import { formatLabComponentsTable } from "../../scripts/lab/up";
 import { requireLab } from "../../scripts/systems/connect";
 import { environment as production } from "../jobs/worked-example";
 
@@ -115,10 +115,10 @@ describe("secrets of the lab", () => {
 });
 
 test("the operator pushes to the registry's port on loopback, and nodes pull by its address", () => {
-  expect(loopbackRepository(environment.images.backend, environment.images.registry, lab)).toBe(
+  expect(toLoopbackRepository(environment.images.backend, environment.images.registry, lab)).toBe(
     "127.0.0.1:15000/tv-goldviewfx-backend",
   );
-  expect(() => loopbackRepository("x", environment.images.registry, { ...lab, published: [] })).toThrow(
+  expect(() => toLoopbackRepository("x", environment.images.registry, { ...lab, published: [] })).toThrow(
     /lab\.published/,
   );
 });
@@ -151,14 +151,17 @@ describe("the real app", () => {
       ...lab.sources,
       convex: expect.stringContaining("/convex-backend:"),
     });
-    expect(formatComponentsTable(lab, source)).toMatch(/Convex +real .*\/src\/app$/m);
+    expect(formatLabComponentsTable(lab, source)).toMatch(/Convex +real .*\/src\/app$/m);
   });
 
   test("the parts table lists exactly the parts built from source as real", () => {
-    const said = formatComponentsTable(lab, readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }));
+    const said = formatLabComponentsTable(
+      lab,
+      readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }),
+    );
     expect(said).toMatch(/api, worker +real, .* \/src\/app$/m);
     expect(said).toMatch(/frontend, rl-service +doubles/);
-    expect(formatComponentsTable(lab)).toMatch(/api, frontend, rl-service, worker +doubles/);
+    expect(formatLabComponentsTable(lab)).toMatch(/api, frontend, rl-service, worker +doubles/);
   });
 });
 
@@ -167,5 +170,7 @@ test("any other environment is not a lab", () => {
 });
 
 test("timings are a Markdown table", () => {
-  expect(formatTimingsTable([{ title: "lab", seconds: 12.34 }])).toBe("| step | seconds |\n|---|---|\n| lab | 12.3 |");
+  expect(formatStepTimingsTable([{ title: "lab", seconds: 12.34 }])).toBe(
+    "| step | seconds |\n|---|---|\n| lab | 12.3 |",
+  );
 });

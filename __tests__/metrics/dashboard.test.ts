@@ -1,13 +1,16 @@
 /** Tests the dashboard's status cards, time axis and event detection. */
 import { screen, type Mark } from "../../constructs/metrics/screen";
-import { formatDuration, formatTicks, formatTime } from "../../runtime/dashboard/format";
-import { buildStatusCards, type Sample } from "../../runtime/dashboard/state";
-import { findEvents, fitTimeWindow, type Series } from "../../runtime/dashboard/timeline";
+import { formatDuration, formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
+import { buildStatusCards, type PrometheusInstantSample } from "../../runtime/dashboard/state";
+import { findTimelineEvents, computeQueryWindow, type PrometheusRangeSeries } from "../../runtime/dashboard/timeline";
 import { environment } from "../jobs/worked-example";
 
 const { state } = screen(environment);
-const sample = (value: number, metric: Record<string, string> = {}): Sample => ({ metric, value: [0, String(value)] });
-const byNode = (values: Record<string, number>): Sample[] =>
+const sample = (value: number, metric: Record<string, string> = {}): PrometheusInstantSample => ({
+  metric,
+  value: [0, String(value)],
+});
+const byNode = (values: Record<string, number>): PrometheusInstantSample[] =>
   Object.entries(values).map(([node, value]) => sample(value, { node }));
 
 describe("current state", () => {
@@ -27,7 +30,8 @@ describe("current state", () => {
   });
 
   test("trading is healthy only without a halt and without the kill switch", () => {
-    const levelOf = (killSwitch: Sample[]) => buildStatusCards(state, { halt: [sample(0)], killSwitch })[0].level;
+    const levelOf = (killSwitch: PrometheusInstantSample[]) =>
+      buildStatusCards(state, { halt: [sample(0)], killSwitch })[0].level;
     expect([levelOf([]), levelOf([sample(1)])]).toEqual(["healthy", "warning"]);
   });
 
@@ -76,13 +80,13 @@ describe("time axis", () => {
     // A negative data age occurs when the browser's clock is behind Prometheus' clock.
     [21_600, -30, 60, 15],
   ])("a range of %d s with %s s of data spans %d s", (range, dataAge, length, step) => {
-    const window = fitTimeWindow({ now, range, points: 300, firstSample: dataAge && now - dataAge });
+    const window = computeQueryWindow({ now, range, points: 300, firstSample: dataAge && now - dataAge });
     expect([window.to - window.from, window.step]).toEqual([length, step]);
     expect(now - window.to).toBe(now % step);
   });
 
   test.each([15, 60, 3600, 86_400])("ticks %d s apart have different labels", (spacing) => {
-    expect(new Set(formatTicks([0, 1, 2, 3].map((index) => now + index * spacing))).size).toBe(4);
+    expect(new Set(formatTimeAxisLabels([0, 1, 2, 3].map((index) => now + index * spacing))).size).toBe(4);
   });
 });
 
@@ -99,9 +103,12 @@ test.each<[when: Mark["when"], samples: Record<number, number>, events: object[]
     ],
   ],
 ])("events of a series that %s", (when, samples, events) => {
-  const values: Series["values"] = Object.entries(samples).map(([at, value]) => [Number(at), String(value)]);
+  const values: PrometheusRangeSeries["values"] = Object.entries(samples).map(([at, value]) => [
+    Number(at),
+    String(value),
+  ]);
   const mark = { what: "Seen on", expr: "", by: "node", when };
-  expect(findEvents(mark, [{ metric: { node: "a" }, values }], { from: 0, to: 300, step: 15 })).toMatchObject(
+  expect(findTimelineEvents(mark, [{ metric: { node: "a" }, values }], { from: 0, to: 300, step: 15 })).toMatchObject(
     events.map((event) => ({ ...event, text: "Seen on a" })),
   );
 });

@@ -11,9 +11,9 @@ import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet } from "../..
 import { labExistingMachines } from "../../environments/lab-existing";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
-import { formatEnvFile, legacyEnvironment } from "../../lab/doubles/legacy/environment";
+import { formatEnvFile, buildLegacyEnvironment } from "../../lab/doubles/legacy/environment";
 import { readLegacySettings } from "../../scripts/migration/legacy-settings";
-import { hostCommands } from "../../scripts/systems/legacy/connect";
+import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import { compareSettings, type SettingDifference, type Variables } from "../../scripts/systems/legacy/settings/compare";
 import { formatDifferences } from "../../scripts/systems/legacy/settings/report";
@@ -149,7 +149,10 @@ describe("the env files of a checkout", () => {
     }
     const run = async (input: string): Promise<string[]> =>
       execFileSync("sh", ["-s"], { input, encoding: "utf8" }).split("\n");
-    return readLegacySettings(createLegacyHostClient({ ...hostCommands(of), checkout }, run), of.dataMove.envFiles);
+    return readLegacySettings(
+      createLegacyHostClient({ ...buildLegacyProcessSettings(of), checkout }, run),
+      of.dataMove.envFiles,
+    );
   }
 
   const TEXT = "OPENAI_MODEL=gpt-4o\nexport OPENROUTER_TITLE='Café desk' # a comment\nOCR_ENABLED=\nTZ=UTC\n";
@@ -186,7 +189,7 @@ describe("the env files of a checkout", () => {
       const of = parseEnvironment(input.name, input);
       const { tailnetAddress, port } = of.lab!.exchange;
       // Uses the variables with which constructs/lab/outside.ts starts the container.
-      const { backend, frontend } = legacyEnvironment(
+      const { backend, frontend } = buildLegacyEnvironment(
         {
           LEGACY_ENV_BINGX_BASE_URL: `http://${tailnetAddress}:${port}`,
           LEGACY_ENV_BINGX_WS_URL: `ws://${tailnetAddress}:${port}/ws`,

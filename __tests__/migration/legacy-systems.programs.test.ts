@@ -9,7 +9,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Duration, port } from "../../contracts/units";
-import { parseWorkerList, workerListScript } from "../../scripts/migration/cutover/world/worker-list";
+import { parseWorkerList, buildListWorkersScript } from "../../scripts/migration/cutover/world/worker-list";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import { runScript } from "../../scripts/systems/ssh";
 
@@ -98,7 +98,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       await once(exchange, "connection");
       exchange.close();
       const count = async (...hosts: string[]) => {
-        const lines = await run(`echo\n${workerListScript(hosts)}`);
+        const lines = await run(`echo\n${buildListWorkersScript(hosts)}`);
         const own = lines.filter((line) => !line.startsWith("worker") || line.startsWith(`worker ${pid} `));
         return parseWorkerList(own, "here").map(({ exchangeSockets }) => exchangeSockets);
       };

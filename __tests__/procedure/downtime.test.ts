@@ -1,12 +1,12 @@
 /** Only a step that stops the worker or the data plane declares a downtime. Claim and restarter are recording doubles. */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { trackDowntime } from "../../scripts/deploy/claim";
+import { createDowntimeTracker } from "../../scripts/deploy/claim";
 import { rotateSecrets } from "../../scripts/keys/secrets/rotate";
 import type { HeldClaim } from "../../scripts/procedure/claims";
 import { connect } from "../../scripts/systems/connect";
 import { handOverWorker } from "../../scripts/worker/handover";
-import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
 import { environment } from "../jobs/worked-example";
 import { JobsDouble } from "../keys/secrets/jobs-double";
 import { KeyValueDouble } from "../keys/secrets/vault-double";
@@ -25,7 +25,7 @@ const held: HeldClaim = {
 };
 
 test("a deploy declares it from the first singleton's restart to the end of the last", () => {
-  const track = trackDowntime(held);
+  const track = createDowntimeTracker(held);
   for (const [line, expected] of [
     ["gvfx-api: Modifying... [id=gvfx-api]", []],
     ["gvfx-convex: Creation complete after 9s [id=gvfx-convex]", []],
@@ -70,12 +70,16 @@ test.each([
   [["process 12"], ["release"]],
 ])("a hand-over declares it only if it changes the owner (legacy workers: %j)", async (unleased, expected) => {
   const operator = await new Operator().start();
-  await handOverWorker(leaseAccess(connect(operator.env, operator.variables, () => "ca")).sources, "nomad", {
-    commands: leaseCommandHints(operator.env),
-    legacyWorkerStopped: true,
-    timeout: Duration.ms(1),
-    claim: async () => held,
-    seeUnleased: async () => unleased,
-  }).finally(() => operator.stop());
+  await handOverWorker(
+    createWorkerLeaseClients(connect(operator.env, operator.variables, () => "ca")).sources,
+    "nomad",
+    {
+      commands: leaseCommandHints(operator.env),
+      legacyWorkerStopped: true,
+      timeout: Duration.ms(1),
+      claim: async () => held,
+      seeUnleased: async () => unleased,
+    },
+  ).finally(() => operator.stop());
   expect(events).toEqual(expected);
 });

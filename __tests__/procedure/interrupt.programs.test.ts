@@ -6,12 +6,12 @@ import { RESTORE_CLAIM_ID, runRestore } from "../../scripts/data/restore/procedu
 import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
 import { rotateCommand } from "../../scripts/keys/rotation/command";
 import { restartJobs, rotateSecrets } from "../../scripts/keys/secrets/rotate";
-import type { Direction } from "../../scripts/migration/cutover/ledger-entry";
+import type { CutoverDirection } from "../../scripts/migration/cutover/ledger-entry";
 import { CUTOVER_CLAIM_ID } from "../../scripts/migration/cutover/half-done";
 import { replayLedger } from "../../scripts/migration/cutover/state";
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../scripts/migration/data-move/state";
-import { claimForDeploy, claimOrConfirm } from "../../scripts/procedure/open-claims";
+import { claimForDeploy, takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
 import * as ssh from "../../scripts/systems/ssh";
 import { parsed } from "../command/parsed";
 import { OperationsDouble, plan } from "../data/restore/operations-double";
@@ -43,7 +43,7 @@ jest.mock("../../scripts/systems/ssh", () => ({
 /** The process that runs now. */
 let current: ProcessDouble;
 const realSsh = jest.requireActual<typeof ssh>("../../scripts/systems/ssh");
-jest.mocked(claimOrConfirm).mockImplementation((_, ...args) => current.claims.take(...args));
+jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => current.claims.take(...args));
 jest.mocked(claimForDeploy).mockImplementation((_, stacks) => current.claims.takeForDeploy(stacks));
 jest.mocked(ssh.runScript).mockImplementation((...args) => current.wrap({ run: realSsh.runScript }).run(...args));
 const silent = (): void => undefined;
@@ -58,9 +58,9 @@ interface Scenario {
   remove?(): void;
 }
 
-function cutover(direction: Direction): Scenario {
+function cutover(direction: CutoverDirection): Scenario {
   const [ledger, world] = [new MemoryLedger(), new CutoverDouble()];
-  const run = (to: Direction) => {
+  const run = (to: CutoverDirection) => {
     world.before = ledger.beforeAppend = ledger.afterAppend = current.call;
     return perform(ledger, world, to, { claims: current.claims, signal: current.signal });
   };

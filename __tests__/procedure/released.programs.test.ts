@@ -9,7 +9,7 @@ import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
 import { JournalFile } from "../../scripts/migration/data-move/journal";
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../scripts/migration/data-move/state";
-import { claimOrConfirm } from "../../scripts/procedure/open-claims";
+import { takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
 import { twoNodes } from "../data/restore/two-nodes";
 import { FakeWorld as CutoverDouble } from "../migration/cutover/fake-world";
 import { MemoryLedger } from "../migration/cutover/memory-ledger";
@@ -64,7 +64,7 @@ test.each([
   ["--undo", "old"],
 ])("a restore killed between its two volumes: %s", async (flags, data) => {
   const kv = new MemoryKv({ value: restore.claims });
-  jest.mocked(claimOrConfirm).mockImplementation((_, ...args) => claimsIn(kv).take(...args));
+  jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => claimsIn(kv).take(...args));
   const nodes = twoNodes();
   cleanUp = () => nodes.remove();
   for (const [path, content] of Object.entries(restore.files)) nodes.put(path, content);

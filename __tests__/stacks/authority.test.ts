@@ -5,8 +5,8 @@ import { join } from "node:path";
 import type { Environment } from "../../environments/schema";
 import { desiredWorkspaces } from "../../scripts/deploy/hcp/desired-workspaces";
 import { syncCaFile, writeCaFile } from "../../scripts/keys/rotation/files";
-import { authorityCommand } from "../../scripts/keys/rotation/command";
-import type { Deployer } from "../../scripts/systems/terraform/terraform";
+import { caCertificateCommand } from "../../scripts/keys/rotation/command";
+import type { TerraformDeployOperations } from "../../scripts/systems/terraform/terraform";
 import { authorityOf } from "../../synth";
 import { parsed } from "../command/parsed";
 import { problem } from "../command/problem";
@@ -68,7 +68,10 @@ test("the CA file is written from foundation's output and kept up to date, but i
   const written: string[] = [];
   const write = (text: string): void => void written.push(text);
   await parsed(
-    authorityCommand(() => env, { deployer: () => deployer as Partial<Deployer> as Deployer, write }),
+    caCertificateCommand(() => env, {
+      deployer: () => deployer as Partial<TerraformDeployOperations> as TerraformDeployOperations,
+      write,
+    }),
     [],
     write,
   );

@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect, stackVariables } from "../../scripts/systems/connect";
+import { connect, terraformCredentialVariables } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
-import { consulServersScript } from "../../scripts/systems/node-agents";
+import { buildConsulServerQueryScript } from "../../scripts/systems/node-agents";
 import { environment } from "../cluster/cluster";
 import { double } from "../guardian/doubles";
 
@@ -40,7 +40,7 @@ test("with CONSUL_HTTP_SSL, a server without TLS receives no request", async () 
   }).consul();
   await expect(request(addresses[0], transport).finally(server.close)).rejects.toMatchObject({ reason: "not-tls" });
   expect(server.requests).toEqual([]);
-  expect(consulServersScript(["100.64.0.21"], { CONSUL_HTTP_SSL: "true" })).not.toContain("http://");
+  expect(buildConsulServerQueryScript(["100.64.0.21"], { CONSUL_HTTP_SSL: "true" })).not.toContain("http://");
 });
 
 test("a unix:// address is a socket, and CONSUL_HTTP_AUTH is basic authentication", async () => {
@@ -113,7 +113,11 @@ test("CONSUL_HTTP_SSL is refused for a consul.address without TLS, also for doct
   const original = process.env;
   process.env = { CONSUL_HTTP_SSL: "true" };
   try {
-    for (const use of [connection.consul, connection.credentials, () => stackVariables(plainConsul, "foundation")])
+    for (const use of [
+      connection.consul,
+      connection.credentials,
+      () => terraformCredentialVariables(plainConsul, "foundation"),
+    ])
       expect(use).toThrow(refusalOf("CONSUL_HTTP_SSL"));
   } finally {
     process.env = original;

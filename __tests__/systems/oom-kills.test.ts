@@ -5,7 +5,7 @@
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { JOB_KEYS } from "../../contracts/services";
 import { describeAllocationFailure } from "../../runtime/guardian/allocations";
-import { findMemoryField, findOomKills } from "../../runtime/guardian/oom-kills";
+import { findMemoryLimitField, findOomKills } from "../../runtime/guardian/oom-kills";
 import { whyCommand } from "../../scripts/deploy/why/command";
 import { listEvents } from "../../scripts/health/history/events";
 import { NomadApi } from "../../scripts/systems/nomad/api";
@@ -62,7 +62,7 @@ test("every task maps to exactly the field that sets its memory limit", () => {
     const { id, group } = JOB_BUILDERS[key](everything, pinned);
     return group.tasks.flatMap((task) => {
       const source = resources.find(([, value]) => value === task.resources)?.[0];
-      expect([id, task.name, findMemoryField(id, task.name)]).toEqual([
+      expect([id, task.name, findMemoryLimitField(id, task.name)]).toEqual([
         id,
         task.name,
         source && `resources.${source}.memoryMax`,

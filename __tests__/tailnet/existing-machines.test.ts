@@ -4,7 +4,7 @@ import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import { mayReach, policyErrors } from "../../constructs/tailnet/policy-errors";
 import { requiredScopes, requiredTags } from "../../constructs/tailnet/requirements";
 import type { EnvironmentInput } from "../../environments/schema";
-import { planAttempts, identifyLocalHost } from "../../scripts/drill/access/attempts";
+import { planConnectionAttempts, identifyLocalHost } from "../../scripts/drill/access/attempts";
 import { colocated } from "../environments/colocated";
 import { COLOCATED, PRODUCTION, productionWith, synthesize, tailnetEnvironment } from "./stack";
 
@@ -105,7 +105,7 @@ describe("the access drill", () => {
   const operator = { name: "this machine", address: "", known: [OPERATORS] };
   const attempts = (from: (typeof MACHINES)[number]): Record<string, boolean> =>
     Object.fromEntries(
-      planAttempts(POLICY, from, MACHINES, [OPERATORS, USERS]).map(({ to, port, granted }) => [
+      planConnectionAttempts(POLICY, from, MACHINES, [OPERATORS, USERS]).map(({ to, port, granted }) => [
         `${to.name}:${port}`,
         granted,
       ]),

@@ -2,8 +2,8 @@
 import { Command } from "commander";
 import { Duration } from "../../contracts/units";
 import { CIRCUIT_BREAKER_REASON, formatHaltRecord } from "../../runtime/guardian/halt-record";
-import { tradingAccess } from "../../scripts/trading/access";
-import { tradingCommand } from "../../scripts/trading/command";
+import { createTradingHaltClients } from "../../scripts/trading/access";
+import { createTradingCommand } from "../../scripts/trading/command";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { KEYS } from "../guardian/doubles";
@@ -31,11 +31,11 @@ afterEach(async () => {
 async function trading([name, ...args]: string[], scene?: string) {
   const [written, errors]: string[][] = [[], []];
   process.exitCode = undefined;
-  const command = tradingCommand(() => environment, {
+  const command = createTradingCommand(() => environment, {
     write: (text) => written.push(text),
     logError: (text) => onProgress(text),
     now: () => new Date(now),
-    access: () => tradingAccess(platform.connection()),
+    access: () => createTradingHaltClients(platform.connection()),
     timeouts: { gateway: Duration.ms(300), consulHeadStart: Duration.ms(platform.silent.size > 1 ? 100 : 60_000) },
   });
   await parsed(new Command().addCommand(command), ["trading", name, ...args], (text) => errors.push(text));

@@ -1,7 +1,7 @@
 /** The kill switch's SQL on a real Postgres, with the columns of the app's tables that it uses. */
 import { CIRCUIT_BREAKER_REASON } from "../../runtime/guardian/halt-record";
 import {
-  AgentConfigMissing,
+  TradingAgentConfigMissing,
   createSqlKillSwitchClient,
   type KillSwitchAction,
 } from "../../scripts/systems/app/kill-switch";
@@ -28,10 +28,10 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
   afterAll(() => server.destroy());
 
   test("a database without the table, or without a row, gets none", async () => {
-    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(AgentConfigMissing);
+    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(TradingAgentConfigMissing);
     await query(`CREATE TABLE agent_configurations (id text, kill_switch boolean, kill_switch_reason text, updated_at timestamptz);
       CREATE TABLE trades (status text, mode text, created_at timestamptz)`);
-    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(AgentConfigMissing);
+    await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(TradingAgentConfigMissing);
     expect(await query("SELECT count(*) FROM agent_configurations")).toEqual(["0"]);
   });
 

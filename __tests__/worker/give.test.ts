@@ -1,10 +1,10 @@
 import { connect } from "../../scripts/systems/connect";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
-import { LeaseConsul } from "../../scripts/worker/consul";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { LeaseConsulClient } from "../../scripts/worker/consul";
 import { handOverWorker, type HandoverOptions } from "../../scripts/worker/handover";
-import type { Side } from "../../scripts/systems/sides";
+import type { CutoverSide } from "../../scripts/systems/sides";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { Operator } from "./operator";
 import { environment as production } from "../jobs/worked-example";
@@ -23,11 +23,11 @@ afterEach(() => consul.close());
  * Gives the worker to a side, on a clock that advances only during waits. `script` maps a wait's number to an action.
  */
 async function give(
-  to: Side,
+  to: CutoverSide,
   script: Readonly<Record<number, () => void>> = {},
   options: Partial<HandoverOptions> = {},
 ) {
-  const { sources } = leaseAccess(
+  const { sources } = createWorkerLeaseClients(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   const said: string[] = [];
@@ -181,17 +181,17 @@ test("a Consul that stays unreachable is reported at the end, with the last know
     outcome: "not-taken",
     changed: true,
     status: undefined,
-    lastError: { name: "UnexpectedAnswer", status: 500 },
+    lastError: { name: "UnexpectedResponse", status: 500 },
   });
 });
 
 test("when the response to the change is lost, the key shows that the change was made", async () => {
-  const { sources } = leaseAccess(
+  const { sources } = createWorkerLeaseClients(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   const lost = {
     ...sources,
-    setOwner: async (to: Side | "nobody", index: number) => {
+    setOwner: async (to: CutoverSide | "nobody", index: number) => {
       await sources.setOwner(to, index);
       throw new Error("no answer");
     },
@@ -216,7 +216,7 @@ test("when the response to the change is lost, the key shows that the change was
 test("a server without a leader is skipped, also for the change", async () => {
   const cutOff = await new ConsulDouble().start();
   cutOff.failure = 500;
-  const sources = new LeaseConsul([cutOff.url, consul.url], TOKEN, kvPaths("gvfx"));
+  const sources = new LeaseConsulClient([cutOff.url, consul.url], TOKEN, kvPaths("gvfx"));
   const { owner: seen } = await sources.readKeys();
   expect(await sources.setOwner("nomad", seen!.index)).toBe(true);
   expect(owner()).toBe("nomad");

@@ -2,8 +2,8 @@
 import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { loadEnvironment } from "../../environments/load";
-import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
-import type { Side } from "../../scripts/systems/sides";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
+import type { CutoverSide } from "../../scripts/systems/sides";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { loadGive } from "./give-source";
 import { Operator } from "./operator";
@@ -43,8 +43,8 @@ function look(): void {
   consul.says("active", "nomads");
 }
 
-async function give(to: Side, legacyWorkerStopped: boolean, giveWorker = giveAsItIs, signal?: AbortSignal) {
-  const { sources } = leaseAccess(
+async function give(to: CutoverSide, legacyWorkerStopped: boolean, giveWorker = giveAsItIs, signal?: AbortSignal) {
+  const { sources } = createWorkerLeaseClients(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   let time = 0;

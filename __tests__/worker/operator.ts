@@ -2,7 +2,7 @@
 import { hostname, userInfo } from "node:os";
 import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
-import { leaseCommand } from "../../scripts/worker/command";
+import { createLeaseCommand } from "../../scripts/worker/command";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { environment } from "../jobs/worked-example";
@@ -54,7 +54,7 @@ export class Operator {
   async gives(...args: readonly string[]): Promise<{ readonly said: string; readonly code: unknown }> {
     const said: string[] = [];
     const say = (text: string): void => void said.push(text);
-    const command = leaseCommand(() => this.env, {
+    const command = createLeaseCommand(() => this.env, {
       unleased: async () => this.unleased,
       variables: this.variables,
       readFile: () => "authority",

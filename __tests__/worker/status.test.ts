@@ -1,7 +1,7 @@
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { Command } from "commander";
-import { leaseCommand } from "../../scripts/worker/command";
+import { createLeaseCommand } from "../../scripts/worker/command";
 import { ALLOCATION, ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { environment as production } from "../jobs/worked-example";
 
@@ -28,7 +28,7 @@ async function lease(
 ) {
   const written: string[] = [];
   const complaints: string[] = [];
-  const command = leaseCommand(() => production, {
+  const command = createLeaseCommand(() => production, {
     unleased: async () => unleased,
     variables,
     write: (text) => void written.push(text),

@@ -1,17 +1,17 @@
 import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
-import { leaseAccess } from "../../scripts/worker/lease-access";
-import type { LeaseSources } from "../../scripts/worker/sources";
+import { createWorkerLeaseClients } from "../../scripts/worker/lease-access";
+import type { LeaseStateApi } from "../../scripts/worker/sources";
 import { revokeWorkerOwnership, type RevokeOptions } from "../../scripts/worker/revoke-ownership";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
 import { environment as production } from "../jobs/worked-example";
 
 let consul: ConsulDouble;
-let sources: LeaseSources;
+let sources: LeaseStateApi;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
   consul.set(OWNER, "nomad");
-  ({ sources } = leaseAccess(
+  ({ sources } = createWorkerLeaseClients(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   ));
 });

@@ -2,13 +2,13 @@
 import { connect } from "../../scripts/systems/connect";
 import {
   EMPTY_LEDGER_HEAD,
-  type Direction,
-  type EntryBody,
+  type CutoverDirection,
+  type LedgerEntryBody,
   type LedgerHead,
 } from "../../scripts/migration/cutover/ledger-entry";
 import { openCutoverLedger } from "../../scripts/migration/cutover/cutover-world";
 import { handOverWorkerOnce } from "../../scripts/lab/worker-owner";
-import { leaseAccess, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
 import { openClaims } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./consul-double";
 import { Operator } from "./operator";
@@ -24,12 +24,12 @@ afterEach(() => operator.stop());
 const connection = () => connect(operator.env, operator.variables, () => "authority");
 
 /** Appends ledger entries, as the executor writes them. */
-async function record(...bodies: EntryBody[]): Promise<void> {
+async function record(...bodies: LedgerEntryBody[]): Promise<void> {
   const ledger = openCutoverLedger(connection());
   let head: LedgerHead = (await ledger.entries()).at(-1) ?? EMPTY_LEDGER_HEAD;
   for (const body of bodies) head = await ledger.append(head, body);
 }
-const plan = (direction: Direction): EntryBody => ({
+const plan = (direction: CutoverDirection): LedgerEntryBody => ({
   kind: "plan",
   plan: {
     hash: "a",
@@ -108,7 +108,7 @@ describe("a cutover", () => {
 
 test("a lab that is brought up again leaves the worker with a data move", async () => {
   operator.consul.set(LOCK, `${MOVE} on laptop`);
-  const { sources } = leaseAccess(connection());
+  const { sources } = createWorkerLeaseClients(connection());
   const up = (choice?: "nomad") =>
     handOverWorkerOnce(sources, {
       choice,

@@ -7,7 +7,7 @@ import { JOBS, jobsOf, SYSTEM_JOBS, type JobName } from "../../contracts/service
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
-import type { StreamSettings } from "../../runtime/guardian/backup-stream-monitor";
+import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
 import type { OutageSettings } from "../../runtime/guardian/observer";
 import { outageSettings } from "./guardian-outages";
 
@@ -41,7 +41,7 @@ export interface GuardianSettings {
   readonly legacyHealthUrl?: string;
   /** The backup's status variable in Nomad, the age at which a backup is late, and whether S3 copies are expected. */
   readonly backup: { readonly variable: string; readonly lateAfterMs: number; readonly copies: boolean };
-  readonly backupStream: StreamSettings;
+  readonly backupStream: StreamMonitorSettings;
   /**
    * Settings for replacing a system job's failed allocation by forcing an evaluation, as `nomad job eval` does. This
    * runs in both guardian modes, because it moves neither the worker nor traffic, and has no effect on a healthy job.

@@ -3,7 +3,7 @@ import { STREAM_REPORT_SECONDS } from "../../contracts/backup-stream";
 import { cronEvery } from "../../contracts/schedule";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../schema";
-import type { Finding } from "./cross-checks";
+import type { ValidationFinding } from "./cross-checks";
 
 /** Minimum backup interval. With a shorter one, a backup would still be running when the next one starts. */
 const SHORTEST_INTERVAL = Duration.minutes(5);
@@ -28,13 +28,13 @@ const SHORTEST_LAG = Duration.seconds(3 * STREAM_REPORT_SECONDS);
 const DAY = Duration.days(1);
 const BACKUP_FIELD_PATH = "dataPlane.backup";
 
-export function backupFindings({
+export function validateBackupSettings({
   dataPlane: { backup },
   vault,
   lab,
-}: Pick<Environment, "dataPlane" | "vault" | "lab">): Finding[] {
+}: Pick<Environment, "dataPlane" | "vault" | "lab">): ValidationFinding[] {
   const { clusterSnapshots } = backup;
-  const findings: Finding[] = [...intervalFindings(backup), ...streamFindings(backup)];
+  const findings: ValidationFinding[] = [...intervalFindings(backup), ...streamFindings(backup)];
   if (backup.objectRetention.milliseconds === 0 || backup.objectRetention.milliseconds % DAY.milliseconds !== 0)
     findings.push({
       path: `${BACKUP_FIELD_PATH}.objectRetention`,
@@ -73,8 +73,8 @@ function streamFindings({
   keepWal,
   maxSlotWal,
   maxLag,
-}: Environment["dataPlane"]["backup"]): Finding[] {
-  const findings: Finding[] = [];
+}: Environment["dataPlane"]["backup"]): ValidationFinding[] {
+  const findings: ValidationFinding[] = [];
   if (interval.isLongerThan(baseEvery))
     findings.push({
       path: `${BACKUP_FIELD_PATH}.baseEvery`,
@@ -102,7 +102,7 @@ function streamFindings({
   return findings;
 }
 
-function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPlane"]["backup"]): Finding[] {
+function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPlane"]["backup"]): ValidationFinding[] {
   if (SHORTEST_INTERVAL.isLongerThan(interval))
     return [
       {
@@ -116,7 +116,7 @@ function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPl
   } catch (error) {
     return [{ path: `${BACKUP_FIELD_PATH}.interval`, message: (error as Error).message, example: "10m" }];
   }
-  const findings: Finding[] = [];
+  const findings: ValidationFinding[] = [];
   const needed = Math.ceil(DAY.milliseconds / interval.milliseconds);
   if (keepLast < needed)
     findings.push({

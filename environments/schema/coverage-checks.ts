@@ -1,13 +1,13 @@
 /** Validates the durations in `coverage` against each other. */
 import type { Environment } from "../schema";
-import type { Finding } from "./cross-checks";
+import type { ValidationFinding } from "./cross-checks";
 
 /**
  * Reports each feed whose checked window is not longer than its allowed gap, because an empty table would then pass.
  */
-export function coverageFindings({
+export function validateCoverageWindows({
   coverage: { history, live, maxSilence },
-}: Pick<Environment, "coverage">): Finding[] {
+}: Pick<Environment, "coverage">): ValidationFinding[] {
   return (Object.keys(maxSilence) as (keyof typeof maxSilence)[]).flatMap((feed) => {
     const past = feed === "candles" || feed === "funding";
     const [name, window] = past ? ["history", history] : ["live", live];

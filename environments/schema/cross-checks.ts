@@ -8,15 +8,15 @@ import { cronEvery } from "../../contracts/schedule";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
-import { dataMoveFindings } from "./data-move-checks";
-import { singletonFindings } from "../singleton/inequalities";
-import { backupFindings } from "./backup-checks";
-import { coverageFindings } from "./coverage-checks";
+import { validateDataMoveSettings } from "./data-move-checks";
+import { validateLeaseTimings } from "../singleton/inequalities";
+import { validateBackupSettings } from "./backup-checks";
+import { validateCoverageWindows } from "./coverage-checks";
 import { isTailnetAddress } from "./fields";
-import { adoptionFindings, existingAgentFindings } from "./layout-checks";
-import { learningPairFindings, storeSwitchFindings, tuningFindings } from "./tuning-checks";
+import { validateNomadAdoption, validateExistingConsulAgents } from "./layout-checks";
+import { validateOnlineLearningPair, validateDatabaseSwitches, validateTuning } from "./tuning-checks";
 
-export interface Finding {
+export interface ValidationFinding {
   readonly path: string;
   readonly message: string;
   readonly example?: unknown;
@@ -24,14 +24,14 @@ export interface Finding {
 
 interface CrossCheck {
   readonly needs: readonly (keyof Environment)[];
-  check(env: Environment): Finding[];
+  check(env: Environment): ValidationFinding[];
 }
 
 /**
  * Returns the number of concurrent connections that Postgres must allow. The API counts twice, because a canary
  * deployment runs both versions.
  */
-export function requiredConnections(env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics">): {
+export function requiredPostgresConnections(env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics">): {
   readonly total: number;
   readonly parts: Readonly<Record<string, number>>;
 } {
@@ -61,9 +61,9 @@ const CHECKS: readonly CrossCheck[] = [
         example: { gold: ["XAUTUSDT"], crypto: ["BTC-USDT"] },
       })),
   },
-  { needs: ["markets", "tuning"], check: learningPairFindings },
-  { needs: ["tuning"], check: tuningFindings },
-  { needs: ["tuning"], check: storeSwitchFindings },
+  { needs: ["markets", "tuning"], check: validateOnlineLearningPair },
+  { needs: ["tuning"], check: validateTuning },
+  { needs: ["tuning"], check: validateDatabaseSwitches },
   {
     needs: ["nodes", "witness"],
     check: ({ nodes, witness }) => {
@@ -73,7 +73,7 @@ const CHECKS: readonly CrossCheck[] = [
       ];
       return all.flatMap((node, i) => {
         const before = all.slice(0, i);
-        const findings: Finding[] = [];
+        const findings: ValidationFinding[] = [];
         if (before.some((other) => other.name === node.name))
           findings.push({
             path: `${node.at}.name`,
@@ -151,7 +151,7 @@ const CHECKS: readonly CrossCheck[] = [
   {
     needs: ["vultr", "witness"],
     check: ({ vultr, witness, lab }) => {
-      const findings: Finding[] = [];
+      const findings: ValidationFinding[] = [];
       if (!vultr.enabled && !witness.tailnetAddress)
         findings.push({
           path: "witness.tailnetAddress",
@@ -231,7 +231,7 @@ const CHECKS: readonly CrossCheck[] = [
     needs: ["binance", "legacy"],
     check: ({ binance, legacy }) => {
       if (!binance) return [];
-      const findings: Finding[] = [];
+      const findings: ValidationFinding[] = [];
       if (!legacy.retired)
         findings.push({
           path: "binance",
@@ -327,7 +327,7 @@ const CHECKS: readonly CrossCheck[] = [
   {
     needs: ["dataPlane", "replicas"],
     check: (env) => {
-      const { total, parts } = requiredConnections(env);
+      const { total, parts } = requiredPostgresConnections(env);
       const max = env.dataPlane.postgres.maxConnections;
       const sum = Object.entries(parts)
         .map(([who, n]) => `${who} ${n}`)
@@ -343,10 +343,10 @@ const CHECKS: readonly CrossCheck[] = [
           ];
     },
   },
-  { needs: ["dataPlane", "vault", "lab"], check: backupFindings },
-  { needs: ["nodes", "witness", "consul"], check: existingAgentFindings },
-  { needs: ["nodes", "witness", "nomad"], check: adoptionFindings },
-  { needs: ["coverage"], check: coverageFindings },
+  { needs: ["dataPlane", "vault", "lab"], check: validateBackupSettings },
+  { needs: ["nodes", "witness", "consul"], check: validateExistingConsulAgents },
+  { needs: ["nodes", "witness", "nomad"], check: validateNomadAdoption },
+  { needs: ["coverage"], check: validateCoverageWindows },
   {
     needs: ["resources"],
     check: ({ resources }) =>
@@ -365,7 +365,7 @@ const CHECKS: readonly CrossCheck[] = [
   {
     needs: ["nomad"],
     check: ({ nomad }) => {
-      const findings: Finding[] = [];
+      const findings: ValidationFinding[] = [];
       if (!nomad.certificateValidity.isLongerThan(nomad.certificateRenewal))
         findings.push({
           path: "nomad.certificateRenewal",
@@ -381,8 +381,8 @@ const CHECKS: readonly CrossCheck[] = [
       return findings;
     },
   },
-  { needs: ["lease", "nomad"], check: singletonFindings },
-  { needs: ["dataMove", "lease", "lab"], check: dataMoveFindings },
+  { needs: ["lease", "nomad"], check: validateLeaseTimings },
+  { needs: ["dataMove", "lease", "lab"], check: validateDataMoveSettings },
   {
     needs: ["lease", "consul", "lab"],
     check: ({ lease: { fallback }, consul, lab }) => {
@@ -452,7 +452,7 @@ const CHECKS: readonly CrossCheck[] = [
 ];
 
 /** Runs every cross-check whose required sections are valid, and returns the findings. */
-export function runCrossChecks(env: Partial<Environment>, invalidSections: ReadonlySet<string>): Finding[] {
+export function runCrossChecks(env: Partial<Environment>, invalidSections: ReadonlySet<string>): ValidationFinding[] {
   return CHECKS.filter(({ needs }) => needs.every((section) => !invalidSections.has(section))).flatMap(({ check }) =>
     check(env as Environment),
   );

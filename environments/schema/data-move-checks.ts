@@ -1,7 +1,7 @@
 /** Validates the data move's settings against the rest of the environment. */
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
-import type { Finding } from "./cross-checks";
+import type { ValidationFinding } from "./cross-checks";
 
 /**
  * Time that a worker under the lease needs after its grace period, for the kill and two Consul requests. With a 20 s
@@ -9,8 +9,12 @@ import type { Finding } from "./cross-checks";
  */
 const STOP_TIME_AFTER_GRACE = Duration.seconds(7);
 
-export function dataMoveFindings({ dataMove, lease, lab }: Pick<Environment, "dataMove" | "lease" | "lab">): Finding[] {
-  const findings: Finding[] = [];
+export function validateDataMoveSettings({
+  dataMove,
+  lease,
+  lab,
+}: Pick<Environment, "dataMove" | "lease" | "lab">): ValidationFinding[] {
+  const findings: ValidationFinding[] = [];
   if (dataMove.app?.from === "folder" && !lab)
     findings.push({
       path: "dataMove.app.from",

@@ -1,10 +1,14 @@
 /** Validates the settings for existing Consul agents and for an adopted Nomad cluster. */
 import type { Environment } from "../schema";
-import type { Finding } from "./cross-checks";
+import type { ValidationFinding } from "./cross-checks";
 
 type Machines = Pick<Environment, "nodes" | "witness">;
 
-export function existingAgentFindings({ nodes, witness, consul }: Machines & Pick<Environment, "consul">): Finding[] {
+export function validateExistingConsulAgents({
+  nodes,
+  witness,
+  consul,
+}: Machines & Pick<Environment, "consul">): ValidationFinding[] {
   // A witness that Vultr creates has no agent yet.
   const names = [...nodes, witness].filter(({ tailnetAddress }) => tailnetAddress).map(({ name }) => name);
   return (consul.existingAgents ?? []).flatMap((name, i) =>
@@ -20,11 +24,11 @@ export function existingAgentFindings({ nodes, witness, consul }: Machines & Pic
   );
 }
 
-export function adoptionFindings({
+export function validateNomadAdoption({
   nodes,
   witness,
   nomad: { adopt },
-}: Machines & Pick<Environment, "nomad">): Finding[] {
+}: Machines & Pick<Environment, "nomad">): ValidationFinding[] {
   return (adopt?.clients ?? []).flatMap((address, i) => {
     const node = [...nodes, witness].find(({ tailnetAddress }) => tailnetAddress === address);
     return node

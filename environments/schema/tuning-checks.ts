@@ -4,7 +4,7 @@ import { ENV_CONTRACT, entriesFor, FORBIDDEN_KEYS, valueError, WORKER_ONLY_KEYS 
 import { allPairs, hasPair } from "../../contracts/markets";
 import type { AppService } from "../../contracts/services";
 import type { Environment } from "../schema";
-import type { Finding } from "./cross-checks";
+import type { ValidationFinding } from "./cross-checks";
 
 /** Environment variables that the platform sets itself, by service. `tuning` may not override them. */
 const PLATFORM_KEYS: Readonly<Record<AppService, readonly string[]>> = {
@@ -46,7 +46,7 @@ export const SERVICE_BY_TUNING_SECTION = {
 } as const;
 
 /** Returns why `tuning` may not give this value to the service, or undefined if it may. */
-export function tuningErrors(service: AppService, key: string, value: string): string | undefined {
+export function findTuningError(service: AppService, key: string, value: string): string | undefined {
   if (Object.hasOwn(FORBIDDEN_KEYS, key)) return `is forbidden: ${FORBIDDEN_KEYS[key]}`;
   const entry = entriesFor(service).find((e) => e.key === key);
   if (!entry) {
@@ -64,7 +64,10 @@ export function tuningErrors(service: AppService, key: string, value: string): s
 }
 
 /** Checks that the online learning pair is among the ingested pairs, as the app requires. */
-export function learningPairFindings({ markets, tuning }: Pick<Environment, "markets" | "tuning">): Finding[] {
+export function validateOnlineLearningPair({
+  markets,
+  tuning,
+}: Pick<Environment, "markets" | "tuning">): ValidationFinding[] {
   const ingested = markets.bingxOverride ?? allPairs(markets);
   return (["api", "worker"] as const).flatMap((section) => {
     const pair = tuning[section][LEARNING_PAIR] ?? appDefaultValue(LEARNING_PAIR);
@@ -81,7 +84,9 @@ export function learningPairFindings({ markets, tuning }: Pick<Environment, "mar
 }
 
 /** Checks that the API and the worker are configured to use the same database. */
-export function storeSwitchFindings({ tuning: { api, worker } }: Pick<Environment, "tuning">): Finding[] {
+export function validateDatabaseSwitches({
+  tuning: { api, worker },
+}: Pick<Environment, "tuning">): ValidationFinding[] {
   return Object.values(STORE_SWITCHES).flatMap((key) =>
     inPostgres(api, key) === inPostgres(worker, key)
       ? []
@@ -97,10 +102,10 @@ export function storeSwitchFindings({ tuning: { api, worker } }: Pick<Environmen
   );
 }
 
-export function tuningFindings({ tuning }: Pick<Environment, "tuning">): Finding[] {
+export function validateTuning({ tuning }: Pick<Environment, "tuning">): ValidationFinding[] {
   return Object.entries(SERVICE_BY_TUNING_SECTION).flatMap(([section, service]) =>
     Object.entries(tuning[section as keyof typeof SERVICE_BY_TUNING_SECTION]).flatMap(([key, value]) => {
-      const message = tuningErrors(service, key, value);
+      const message = findTuningError(service, key, value);
       const example = entriesFor(service).find((e) => e.key === key)?.default ?? undefined;
       return message ? [{ path: `tuning.${section}.${key}`, message, example }] : [];
     }),

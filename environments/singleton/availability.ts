@@ -15,9 +15,9 @@ import {
   WORKER_START,
 } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
-import { LEASE_PROGRAM, sessionExpiry, type InequalityRow } from "./inequality";
+import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type InequalityWithoutKind } from "./inequality";
 
-export const AVAILABILITY_INEQUALITIES: readonly InequalityRow[] = [
+export const AVAILABILITY_INEQUALITIES: readonly InequalityWithoutKind[] = [
   {
     id: "least-ttl",
     statement: `${LEAST_SESSION_TTL} ≤ lease.ttl`,
@@ -34,7 +34,7 @@ export const AVAILABILITY_INEQUALITIES: readonly InequalityRow[] = [
     id: "terminate-first",
     statement: "lease.terminateAfter ≤ lease.killAfter",
     why: "SIGTERM precedes SIGKILL, so the worker can finish its work",
-    source: LEASE_PROGRAM,
+    source: LEASE_PROTOCOL_SOURCE_PATH,
     field: "lease.terminateAfter",
     example: "8s",
     fix: "decrease it",
@@ -46,7 +46,7 @@ export const AVAILABILITY_INEQUALITIES: readonly InequalityRow[] = [
     id: "short-cut",
     statement: "nomad.heartbeatGrace + lease.renewEvery ≤ lease.terminateAfter",
     why: "a partition that Nomad tolerates must not stop the worker, and the last renewal may already be renewEvery old",
-    source: LEASE_PROGRAM,
+    source: LEASE_PROTOCOL_SOURCE_PATH,
     field: "lease.terminateAfter",
     example: "8s",
     fix: "increase it, or decrease nomad.heartbeatGrace",
@@ -58,7 +58,7 @@ export const AVAILABILITY_INEQUALITIES: readonly InequalityRow[] = [
     id: "missed-renewal",
     statement: "3 × lease.renewEvery ≤ lease.terminateAfter",
     why: "two failed renewals must not stop the worker",
-    source: LEASE_PROGRAM,
+    source: LEASE_PROTOCOL_SOURCE_PATH,
     field: "lease.renewEvery",
     example: "1s",
     fix: "decrease it",
@@ -70,7 +70,7 @@ export const AVAILABILITY_INEQUALITIES: readonly InequalityRow[] = [
     id: "slow-answer",
     statement: `${REQUESTS_IN_A_ROW} × lease.requestTimeout ≤ lease.terminateAfter`,
     why: "a renewal is two requests, and both must complete before SIGTERM",
-    source: LEASE_PROGRAM,
+    source: LEASE_PROTOCOL_SOURCE_PATH,
     field: "lease.requestTimeout",
     example: "3s",
     fix: "decrease it",
@@ -159,7 +159,8 @@ export const AVAILABILITY_INEQUALITIES: readonly InequalityRow[] = [
     field: "lease.lockDelay",
     example: "12s",
     fix: "decrease it or lease.ttl",
-    left: (env) => sessionExpiry(env).plus(env.lease.lockDelay).plus(env.lease.renewEvery.times(2)).plus(WORKER_START),
+    left: (env) =>
+      maxSessionExpiryDelay(env).plus(env.lease.lockDelay).plus(env.lease.renewEvery.times(2)).plus(WORKER_START),
     right: () => LONGEST_GAP,
     atLeast: LEAST_MARGIN,
   },

@@ -3,12 +3,12 @@
  * environment that violates one or leaves less than its margin. docs/design/worker.md lists them.
  */
 import { Duration } from "../../contracts/units";
-import type { Finding } from "../schema/cross-checks";
+import type { ValidationFinding } from "../schema/cross-checks";
 import { AVAILABILITY_INEQUALITIES } from "./availability";
-import type { Inequality, SingletonTimes } from "./inequality";
+import type { TimingInequality, LeaseAndNomadTimings } from "./inequality";
 import { SAFETY_INEQUALITIES } from "./safety";
 
-export const INEQUALITIES: readonly Inequality[] = [
+export const LEASE_TIMING_INEQUALITIES: readonly TimingInequality[] = [
   ...SAFETY_INEQUALITIES.map((row) => ({ ...row, kind: "safety" as const })),
   ...AVAILABILITY_INEQUALITIES.map((row) => ({ ...row, kind: "availability" as const })),
 ];
@@ -16,14 +16,14 @@ export const INEQUALITIES: readonly Inequality[] = [
 /**
  * Returns the amount by which the right side exceeds the left, in milliseconds. Negative if the inequality is violated.
  */
-export function marginMs(inequality: Inequality, env: SingletonTimes): number {
+export function inequalityMarginMs(inequality: TimingInequality, env: LeaseAndNomadTimings): number {
   return inequality.right(env).milliseconds - inequality.left(env).milliseconds;
 }
 
 /** Returns a finding for each inequality that is violated or has too small a margin. */
-export function singletonFindings(env: SingletonTimes): Finding[] {
-  return INEQUALITIES.flatMap((inequality) => {
-    const margin = marginMs(inequality, env);
+export function validateLeaseTimings(env: LeaseAndNomadTimings): ValidationFinding[] {
+  return LEASE_TIMING_INEQUALITIES.flatMap((inequality) => {
+    const margin = inequalityMarginMs(inequality, env);
     if (margin >= inequality.atLeast.milliseconds) return [];
     const verdict =
       margin < 0

@@ -4,9 +4,9 @@ import type { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 
 /** The environment sections that hold the timings of the worker lease and of Nomad's heartbeats. */
-export type SingletonTimes = Pick<Environment, "lease" | "nomad">;
+export type LeaseAndNomadTimings = Pick<Environment, "lease" | "nomad">;
 
-export interface Inequality {
+export interface TimingInequality {
   /** Identifies the inequality in messages, in docs/design/worker.md and in the drill's report. */
   readonly id: string;
   /**
@@ -25,19 +25,19 @@ export interface Inequality {
   readonly field: string;
   readonly example: string;
   readonly fix: string;
-  left(env: SingletonTimes): Duration;
-  right(env: SingletonTimes): Duration;
+  left(env: LeaseAndNomadTimings): Duration;
+  right(env: LeaseAndNomadTimings): Duration;
   /** Minimum amount by which the right side must exceed the left. */
   readonly atLeast: Duration;
 }
 
 /** An inequality without its `kind`, which is implied by the list that contains it. */
-export type InequalityRow = Omit<Inequality, "kind">;
+export type InequalityWithoutKind = Omit<TimingInequality, "kind">;
 
 /** Source file of the program that holds the lease, cited as the `source` of inequalities. */
-export const LEASE_PROGRAM = "runtime/worker-lease/protocol.ts";
+export const LEASE_PROTOCOL_SOURCE_PATH = "runtime/worker-lease/protocol.ts";
 
 /** Returns the longest time from a session's last renewal until Consul invalidates it. */
-export function sessionExpiry({ lease }: SingletonTimes): Duration {
+export function maxSessionExpiryDelay({ lease }: LeaseAndNomadTimings): Duration {
   return lease.ttl.times(SESSION_TTL_MULTIPLE);
 }

@@ -7,14 +7,14 @@ import {
   STALE_CONSUL_LEADER,
 } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
-import { LEASE_PROGRAM, sessionExpiry, type InequalityRow } from "./inequality";
+import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type InequalityWithoutKind } from "./inequality";
 
-export const SAFETY_INEQUALITIES: readonly InequalityRow[] = [
+export const SAFETY_INEQUALITIES: readonly InequalityWithoutKind[] = [
   {
     id: "dead-after",
     statement: "lease.killAfter ≤ lease.deadAfter",
     why: "every process of the worker must be confirmed dead by deadAfter, and that takes time",
-    source: `${LEASE_PROGRAM}; kill time: the drill`,
+    source: `${LEASE_PROTOCOL_SOURCE_PATH}; kill time: the drill`,
     field: "lease.killAfter",
     example: "9s",
     fix: "decrease it",
@@ -43,7 +43,7 @@ export const SAFETY_INEQUALITIES: readonly InequalityRow[] = [
     example: "10s",
     fix: "decrease it, or increase lease.ttl",
     left: ({ lease }) => lease.deadAfter.plus(STALE_CONSUL_LEADER),
-    right: sessionExpiry,
+    right: maxSessionExpiryDelay,
     atLeast: LEAST_MARGIN,
   },
   {

@@ -8,7 +8,7 @@ const CLOCK_MONOTONIC = 1;
  * Returns a function that reads the clock in milliseconds.
  * @throws Error without Bun or glibc; the doubles' images have both
  */
-export async function monotonicClock(): Promise<() => number> {
+export async function createMonotonicClock(): Promise<() => number> {
   // The module name is in a variable so that bundlers do not resolve it: only Bun provides it.
   const name = "bun:ffi";
   const { dlopen, FFIType } = (await import(name)) as typeof import("bun:ffi");

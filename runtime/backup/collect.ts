@@ -6,14 +6,14 @@ import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { takeClusterSnapshots, type SnapshotSource } from "./cluster-snapshots";
 import { copyObjects } from "./objects";
-import type { NomadAccess, BackupRun, StepContext, BackupSettings } from "./run";
+import type { NomadAccess, BackupRun, BackupStepContext, BackupSettings } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
 
 const POLL_INTERVAL_MS = 500;
 const MANIFEST_VERSION = 1;
 
 /** Addresses and credentials for the `collect` task, and in `run` the id of the backup run. */
-export interface CollectAccess {
+export interface CollectTaskCredentials {
   objectstore: S3Credentials;
   nomad: NomadAccess;
   consul: { address: string; token?: string };
@@ -38,8 +38,8 @@ const DUMP_METADATA_KEYS = [
 export async function runCollectStep(
   run: BackupRun,
   settings: BackupSettings,
-  access: CollectAccess,
-  { now, log, pauseMs }: StepContext,
+  access: CollectTaskCredentials,
+  { now, log, pauseMs }: BackupStepContext,
 ): Promise<void> {
   const taken = await takeClusterSnapshots(snapshotSources(settings, access), run.path("cluster"), log);
   run.write("warnings", joinLines(taken.warnings));
@@ -127,7 +127,7 @@ async function waitForDump(
 
 function snapshotSources(
   { clusterSnapshots: { consul, vault } }: BackupSettings,
-  access: CollectAccess,
+  access: CollectTaskCredentials,
 ): SnapshotSource[] {
   return [
     {

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { ObjectVersion } from "./mirror-events";
 import type { S3Client } from "./s3";
-import { readTrimmedFile, replaceFile, syncFolder } from "./stream-files";
+import { readTrimmedFile, replaceFileAtomically, fsyncFolder } from "./stream-files";
 
 /** Number of parallel downloads. A small object's download mostly waits for the response or the disk. */
 const CONCURRENCY = 8;
@@ -60,11 +60,11 @@ export class MirrorFolder {
    */
   async markCompleteUntil(until: number): Promise<void> {
     if (this.#unsynced) {
-      await syncFolder(this.objects);
-      await syncFolder(this.folder);
+      await fsyncFolder(this.objects);
+      await fsyncFolder(this.folder);
       this.#unsynced = false;
     }
-    await replaceFile(
+    await replaceFileAtomically(
       join(this.folder, "objects-until"),
       [Buffer.from(`${new Date(until).toISOString()}\n`)],
       this.#newTemporaryPath(),
@@ -97,7 +97,7 @@ export class MirrorFolder {
           throw new Error(`MinIO announced ${version.size} bytes of ${bucket}/${key} and sent ${size}`);
       }
       this.#unsynced = true;
-      await replaceFile(file, verifiedChunks(), this.#newTemporaryPath());
+      await replaceFileAtomically(file, verifiedChunks(), this.#newTemporaryPath());
       const description = {
         bucket,
         key,
@@ -107,7 +107,11 @@ export class MirrorFolder {
         sha256: hash.digest("hex"),
         contentType: response.headers["content-type"],
       };
-      await replaceFile(`${file}.json`, [Buffer.from(`${JSON.stringify(description)}\n`)], this.#newTemporaryPath());
+      await replaceFileAtomically(
+        `${file}.json`,
+        [Buffer.from(`${JSON.stringify(description)}\n`)],
+        this.#newTemporaryPath(),
+      );
     } finally {
       this.#pendingBytes -= version.size;
     }

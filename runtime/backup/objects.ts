@@ -8,7 +8,7 @@ import { createWriteStream, mkdirSync, rmSync, statfsSync, writeFileSync, append
 import { dirname, join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { S3Client, ListedVersion } from "./s3";
+import type { S3Client, ListedObjectVersion } from "./s3";
 
 /**
  * Number of parallel downloads. A small object's download mostly waits for the response, but more parallelism would
@@ -22,7 +22,7 @@ const FIRST_RETRY_DELAY_MS = 1_000;
 const BATCH_SIZE = 512;
 
 /** One object's line in the backup's inventory, `objects.jsonl`. */
-export interface InventoryLine {
+export interface ObjectInventoryLine {
   bucket: string;
   key: string;
   size: number;
@@ -41,7 +41,7 @@ export interface BucketTotals {
 
 /** The version of an object to back up. `deleted` is true if the object's latest version is a delete marker. */
 interface SelectedVersion {
-  version: ListedVersion;
+  version: ListedObjectVersion;
   deleted: boolean;
 }
 
@@ -63,7 +63,7 @@ interface CopyOptions {
  * @param deletedAfter epoch milliseconds
  */
 export function selectVersionToBackUp(
-  versions: readonly ListedVersion[],
+  versions: readonly ListedObjectVersion[],
   deletedAfter: number,
 ): SelectedVersion | undefined {
   const [current] = versions;
@@ -75,7 +75,7 @@ export function selectVersionToBackUp(
 }
 
 /** Returns the reason why an object key is unsafe as a relative file path, or undefined if it is safe. */
-export function unsafeKeyReason(key: string): string | undefined {
+export function findUnsafeKeyReason(key: string): string | undefined {
   if (key.length === 0 || key.includes("\0")) return "it is empty or holds a zero byte";
   const parts = key.split("/");
   if (parts.some((part) => part === "" || part === "." || part === "..")) return "a path segment is empty, . or ..";
@@ -101,7 +101,7 @@ export async function copyObjects(
         batch.reduce((bytes, { version }) => bytes + version.size, 0),
         reserveBytes,
       );
-      const lines = await mapConcurrently(batch, async ({ version, deleted }): Promise<InventoryLine> => {
+      const lines = await mapConcurrently(batch, async ({ version, deleted }): Promise<ObjectInventoryLine> => {
         const { sha256, contentType } = await retryWithBackoff(
           () => downloadObject(s3, bucket, version, join(folder, bucket, version.key)),
           pauseMs,
@@ -129,7 +129,7 @@ export async function copyObjects(
     for await (const { key, versions } of s3.listVersionsByKey(bucket)) {
       const object = selectVersionToBackUp(versions, deletedAfter);
       if (!object) continue;
-      const unsafe = unsafeKeyReason(key);
+      const unsafe = findUnsafeKeyReason(key);
       if (unsafe)
         throw new Error(
           `the object ${JSON.stringify(key)} of ${bucket} cannot be kept as a file: ${unsafe}; Convex writes no such key, so find out who did, and delete or rename it`,
@@ -163,9 +163,9 @@ function requireFreeSpace(folder: string, bytes: number, reserve: number): void 
 async function downloadObject(
   s3: S3Client,
   bucket: string,
-  version: ListedVersion,
+  version: ListedObjectVersion,
   file: string,
-): Promise<Pick<InventoryLine, "sha256" | "contentType">> {
+): Promise<Pick<ObjectInventoryLine, "sha256" | "contentType">> {
   const response = await s3.getObject(bucket, version);
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
   const hash = createHash("sha256");

@@ -4,8 +4,13 @@
  */
 import { sendAlert, sendHeartbeat, type AlertSecrets } from "../guardian/alert-destination";
 import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "../guardian/http";
-import type { NomadAccess, BackupRun, StepContext, BackupSettings } from "./run";
-import { latestTime, newestRecoveryPoint, parseSnapshotTable, recoverableFrom } from "./snapshot-table";
+import type { NomadAccess, BackupRun, BackupStepContext, BackupSettings } from "./run";
+import {
+  latestIsoTimestamp,
+  newestRecoveryPoint,
+  parseSnapshotTable,
+  findGapFreeRecoveryStart,
+} from "./snapshot-table";
 
 const NOMAD_TIMEOUT_MS = 10_000;
 const MAX_ATTEMPTS = 5;
@@ -14,16 +19,16 @@ const MAX_REASON_LENGTH = 400;
 const UNRECORDED_REPOSITORY_ID = "-";
 
 /** Credentials for writing the backup status to Nomad and for sending alerts. */
-export interface ReportAccess {
+export interface ReportTaskCredentials {
   nomad: NomadAccess;
   alertSecrets: AlertSecrets;
 }
 
 /** Items of the Nomad variable that holds the backup status (BackupStatus in contracts/backup.ts). */
-export type StatusItems = Record<string, string>;
+export type BackupStatusItems = Record<string, string>;
 
 interface RunOutcome {
-  items: StatusItems;
+  items: BackupStatusItems;
   failure: string | undefined;
   warning: string | undefined;
 }
@@ -35,14 +40,14 @@ interface ResticSummary {
 }
 
 interface NomadVariable {
-  Items?: StatusItems;
+  Items?: BackupStatusItems;
   ModifyIndex?: number;
 }
 
 /** Computes the new backup status from the previous status and this run's step files. */
 export function computeRunOutcome(
   run: BackupRun,
-  before: StatusItems,
+  before: BackupStatusItems,
   { now, copies, dataNode, backupNode }: Pick<BackupSettings, "copies" | "dataNode" | "backupNode"> & { now: number },
 ): RunOutcome {
   const at = new Date(now).toISOString();
@@ -59,7 +64,7 @@ export function computeRunOutcome(
     const failure = failureReason(run);
     const recoveryPoint = mismatch
       ? before.recoveryPoint
-      : latestTime([before.recoveryPoint, newestRecoveryPoint(parseSnapshotTable(run.read("local")))]);
+      : latestIsoTimestamp([before.recoveryPoint, newestRecoveryPoint(parseSnapshotTable(run.read("local")))]);
     return {
       items: omitUndefined({ ...before, recoveryPoint, copied, lastFailure: at, failure }),
       failure,
@@ -103,9 +108,9 @@ export function computeRunOutcome(
       .join(" "),
     node,
     dataNode,
-    base: latestTime(snapshots.map(({ started }) => started)),
+    base: latestIsoTimestamp(snapshots.map(({ started }) => started)),
     stream,
-    recoverableFrom: stream && recoverableFrom(snapshots, stream),
+    recoverableFrom: stream && findGapFreeRecoveryStart(snapshots, stream),
     warning,
     copied,
     checked: run.read("checked") === undefined ? before.checked : at,
@@ -113,15 +118,15 @@ export function computeRunOutcome(
   return { items, failure: undefined, warning };
 }
 
-function omitUndefined(items: Record<string, string | undefined>): StatusItems {
-  return Object.fromEntries(Object.entries(items).filter(([, value]) => value !== undefined)) as StatusItems;
+function omitUndefined(items: Record<string, string | undefined>): BackupStatusItems {
+  return Object.fromEntries(Object.entries(items).filter(([, value]) => value !== undefined)) as BackupStatusItems;
 }
 
 /**
  * Returns the expected restic repository id for each node that has stored a backup. Returns none after the data node
  * has changed, because a node may have been replaced. Earlier releases recorded only the backup node's id, or no id.
  */
-function expectedRepositories(before: StatusItems, dataNode: string, backupNode: string): Record<string, string> {
+function expectedRepositories(before: BackupStatusItems, dataNode: string, backupNode: string): Record<string, string> {
   if (!before.lastSuccess || (before.dataNode ?? dataNode) !== dataNode) return {};
   if (before.repositories) return Object.fromEntries(before.repositories.split(" ").map((entry) => entry.split("=")));
   return { [backupNode]: before.repository ?? UNRECORDED_REPOSITORY_ID };
@@ -159,8 +164,8 @@ function failureReason(run: BackupRun): string {
 export async function runReportStep(
   run: BackupRun,
   settings: BackupSettings,
-  access: ReportAccess,
-  runtime: StepContext,
+  access: ReportTaskCredentials,
+  runtime: BackupStepContext,
 ): Promise<boolean> {
   const status = new StatusVariable(settings, access, runtime);
   const { before, after } = await status.update((items) =>
@@ -203,8 +208,8 @@ class StatusVariable {
 
   constructor(
     { namespace, statusVariable }: BackupSettings,
-    { nomad }: ReportAccess,
-    { pauseMs = 2_000 }: StepContext,
+    { nomad }: ReportTaskCredentials,
+    { pauseMs = 2_000 }: BackupStepContext,
   ) {
     this.namespace = namespace;
     this.path = statusVariable;
@@ -212,7 +217,9 @@ class StatusVariable {
     this.pauseMs = pauseMs;
   }
 
-  async update(change: (items: StatusItems) => RunOutcome): Promise<{ before: StatusItems; after: RunOutcome }> {
+  async update(
+    change: (items: BackupStatusItems) => RunOutcome,
+  ): Promise<{ before: BackupStatusItems; after: RunOutcome }> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         const read = await this.request("GET", "");
@@ -249,11 +256,11 @@ class StatusVariable {
 
 async function sendAlertWithRetries(
   { environment, namespace, alerts }: BackupSettings,
-  { alertSecrets }: ReportAccess,
-  { now, log, pauseMs = 2_000 }: StepContext,
+  { alertSecrets }: ReportTaskCredentials,
+  { now, log, pauseMs = 2_000 }: BackupStepContext,
   severity: string,
   summary: string,
-  items: StatusItems,
+  items: BackupStatusItems,
 ): Promise<void> {
   const body = {
     source: "gvfx-backup",

@@ -44,7 +44,7 @@ export interface NomadAccess {
 }
 
 /** Clock, logger and initial retry delay of a backup step. */
-export interface StepContext {
+export interface BackupStepContext {
   now: () => number;
   log: (message: string) => void;
   pauseMs?: number;

@@ -10,7 +10,7 @@ const IDLE_TIMEOUT_MS = 60_000;
 const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
 
 /** An entry of a ListObjectVersions response: an object version or a delete marker. */
-export interface ListedVersion {
+export interface ListedObjectVersion {
   key: string;
   versionId: string;
   latest: boolean;
@@ -21,7 +21,7 @@ export interface ListedVersion {
   size: number;
 }
 
-type VersionReference = Pick<ListedVersion, "key" | "versionId">;
+type VersionReference = Pick<ListedObjectVersion, "key" | "versionId">;
 
 export interface S3Credentials {
   keyId: string;
@@ -60,7 +60,10 @@ function readXmlElement(xml: string, name: string): string | undefined {
 const decodeUrlEncodedKey = (text: string): string => decodeURIComponent(text.replaceAll("+", "%20"));
 
 /** Parses one page of a ListObjectVersions response. Its entries are flat, so no XML parser is needed. */
-export function parseVersionListing(xml: string): { versions: ListedVersion[]; next: VersionReference | undefined } {
+export function parseVersionListing(xml: string): {
+  versions: ListedObjectVersion[];
+  next: VersionReference | undefined;
+} {
   if (!xml.includes("<ListVersionsResult")) throw new Error("MinIO returned an invalid version listing");
   // The request specifies URL encoding, because XML cannot represent every character of a key. A server that does not
   // support URL encoding omits `EncodingType`.
@@ -182,8 +185,8 @@ export class S3Client {
   }
 
   /** Yields each key of a bucket, in byte order, with its versions, newest first. */
-  async *listVersionsByKey(bucket: string): AsyncGenerator<{ key: string; versions: ListedVersion[] }> {
-    let carriedOver: ListedVersion[] = [];
+  async *listVersionsByKey(bucket: string): AsyncGenerator<{ key: string; versions: ListedObjectVersion[] }> {
+    let carriedOver: ListedObjectVersion[] = [];
     let from: VersionReference | undefined;
     do {
       const query = new URLSearchParams({
@@ -197,7 +200,7 @@ export class S3Client {
       );
       if (page.next && page.versions.length === 0)
         throw new Error(`MinIO returned an empty, truncated listing of ${bucket}`);
-      const byKey = new Map<string, ListedVersion[]>();
+      const byKey = new Map<string, ListedObjectVersion[]>();
       for (const version of [...carriedOver, ...page.versions])
         byKey.set(version.key, [...(byKey.get(version.key) ?? []), version]);
       const keys = [...byKey.keys()].sort(compareByBytes);
@@ -218,7 +221,7 @@ export function compareByBytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
-function sortNewestFirst(versions: ListedVersion[]): ListedVersion[] {
+function sortNewestFirst(versions: ListedObjectVersion[]): ListedObjectVersion[] {
   return [...versions].sort((a, b) => Number(b.latest) - Number(a.latest) || b.modified - a.modified);
 }
 

@@ -31,7 +31,7 @@ export function parseSnapshotTable(table = ""): SnapshotRow[] {
     });
 }
 
-export function latestTime(times: readonly (string | undefined)[]): string | undefined {
+export function latestIsoTimestamp(times: readonly (string | undefined)[]): string | undefined {
   return times.filter((time) => time !== undefined).sort((a, b) => Date.parse(b) - Date.parse(a))[0];
 }
 
@@ -41,13 +41,13 @@ export function latestTime(times: readonly (string | undefined)[]): string | und
  */
 function recoverableRanges(snapshots: readonly SnapshotRow[]): RecoverableRange[] {
   return snapshots.flatMap(({ kind, run, stream, from }) => {
-    const until = latestTime(snapshots.filter((other) => other.run === run).map((other) => other.until));
+    const until = latestIsoTimestamp(snapshots.filter((other) => other.run === run).map((other) => other.until));
     return kind === "base" && from && until ? [{ stream, from, until }] : [];
   });
 }
 
 export function newestRecoveryPoint(snapshots: readonly SnapshotRow[]): string | undefined {
-  return latestTime([
+  return latestIsoTimestamp([
     ...snapshots.map(({ started }) => started),
     ...recoverableRanges(snapshots).map(({ until }) => until),
   ]);
@@ -56,7 +56,7 @@ export function newestRecoveryPoint(snapshots: readonly SnapshotRow[]): string |
 /**
  * Returns the earliest time from which a backup stream can be restored without a gap up to its newest recovery point.
  */
-export function recoverableFrom(snapshots: readonly SnapshotRow[], stream: string): string | undefined {
+export function findGapFreeRecoveryStart(snapshots: readonly SnapshotRow[], stream: string): string | undefined {
   const [newest, ...older] = recoverableRanges(snapshots)
     .filter((range) => range.stream === stream)
     .sort((a, b) => Date.parse(b.from) - Date.parse(a.from));

@@ -27,7 +27,7 @@ export function readCurrentStream(streamsFolder: string): { id: string; folder: 
  * Replaces a file atomically: writes a temporary file, syncs it to disk, and renames it.
  * @param temporary path of the temporary file, which must be on the same file system as `file`
  */
-export async function replaceFile(
+export async function replaceFileAtomically(
   file: string,
   chunks: Iterable<Buffer> | AsyncIterable<Buffer>,
   temporary = `${file}.new`,
@@ -44,7 +44,7 @@ export async function replaceFile(
 }
 
 /** Calls fsync on a folder, so that its entries survive a power loss. */
-export async function syncFolder(folder: string): Promise<void> {
+export async function fsyncFolder(folder: string): Promise<void> {
   const handle = await open(folder, "r");
   try {
     await handle.sync();

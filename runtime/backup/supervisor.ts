@@ -8,7 +8,7 @@ import { sendAlert, type AlertSecrets } from "../guardian/alert-destination";
 import { sendHttpRequest, describeError, tryParseJson } from "../guardian/http";
 import type { MirrorSettings } from "./mirror-settings";
 import type { NomadAccess } from "./run";
-import { readCurrentStream, readTrimmedFile, replaceFile } from "./stream-files";
+import { readCurrentStream, readTrimmedFile, replaceFileAtomically } from "./stream-files";
 
 const POLL_INTERVAL_MS = 1_000;
 /** Delay before a failed supervisor action is retried. Long enough for the rate limits of the alert destinations. */
@@ -41,14 +41,14 @@ export interface StreamStatus {
 }
 
 /** The fields of an entry in Nomad's job list that the supervisor reads. */
-export interface JobStub {
+export interface NomadJobListEntry {
   ID: string;
   ParentID: string;
   Status: string;
   Stop: boolean;
 }
 
-export interface SupervisorAccess {
+export interface SupervisorCredentials {
   nomad: NomadAccess;
   alertSecrets: AlertSecrets;
 }
@@ -81,7 +81,7 @@ export class StreamSupervisor {
 
   constructor(
     private readonly settings: MirrorSettings,
-    private readonly access: SupervisorAccess,
+    private readonly access: SupervisorCredentials,
     private readonly runtime: SupervisorContext,
   ) {
     this.#lagStart = runtime.now();
@@ -227,7 +227,7 @@ export class StreamSupervisor {
     this.#sentAlerts = { ...this.#readSentAlerts(), ...change };
     const file = join(this.settings.streamsFolder, SENT_ALERTS_FILE);
     this.#pendingWrite = this.#pendingWrite
-      .then(() => replaceFile(file, [Buffer.from(JSON.stringify(this.#sentAlerts))]))
+      .then(() => replaceFileAtomically(file, [Buffer.from(JSON.stringify(this.#sentAlerts))]))
       .catch((error) => this.runtime.log(`a restart will repeat the alert: ${describeError(error)}`));
     await this.#pendingWrite;
   }
@@ -247,7 +247,7 @@ export class StreamSupervisor {
     this.runtime.log(`alerted: ${summary}`);
   }
 
-  async #listJobs(prefix: string): Promise<JobStub[]> {
+  async #listJobs(prefix: string): Promise<NomadJobListEntry[]> {
     return JSON.parse(await this.#requestNomad("GET", "jobs", { query: { prefix } }));
   }
 

@@ -28,7 +28,7 @@ export const formatTime = (at: number): string =>
   new Date(at * 1000).toLocaleString(undefined, { ...DAY_FORMAT, ...SECOND_FORMAT });
 
 /** Returns time-axis labels for evenly spaced Unix times, with enough precision to distinguish adjacent ticks. */
-export function formatTicks(times: readonly number[]): string[] {
+export function formatTimeAxisLabels(times: readonly number[]): string[] {
   const spacing = times[1] - times[0];
   const options = spacing >= 86_400 ? DAY_FORMAT : spacing < 60 ? SECOND_FORMAT : MINUTE_FORMAT;
   return times.map((at) => new Date(at * 1000).toLocaleString(undefined, options));

@@ -1,7 +1,7 @@
 /** Draws a dashboard panel's graph with uPlot. */
 import type { Panel } from "../../constructs/metrics/screen";
-import { FORMATTERS_BY_UNIT, formatTicks } from "./format";
-import type { Series, TimelineEvent, TimeWindow } from "./timeline";
+import { FORMATTERS_BY_UNIT, formatTimeAxisLabels } from "./format";
+import type { PrometheusRangeSeries, TimelineEvent, TimeWindow } from "./timeline";
 
 const SERIES_COLOURS = [
   "#2f6fde",
@@ -21,13 +21,13 @@ const SERIES_COLOURS = [
  */
 export function drawGraph(
   { title, by, unit, limit }: Panel,
-  seriesList: readonly Series[],
+  seriesList: readonly PrometheusRangeSeries[],
   events: readonly TimelineEvent[],
   { from, to, step }: TimeWindow,
   container: HTMLElement,
 ): void {
   const times = Array.from({ length: Math.floor((to - from) / step) + 1 }, (_, index) => from + index * step);
-  const nameOf = ({ metric }: Series) => (by ? (metric[by] ?? "") : "value");
+  const nameOf = ({ metric }: PrometheusRangeSeries) => (by ? (metric[by] ?? "") : "value");
   const sorted = [...seriesList].sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
   const names = sorted.map(nameOf);
   const rows = sorted.map(({ values }) => {
@@ -74,7 +74,7 @@ export function drawGraph(
       y: { range: (_, low, high) => (unit === "yes" ? [0, 1.2] : [Math.min(0, low), Math.max(high, 1) * 1.1]) },
     },
     axes: [
-      { ...axis, size: 30, space: 70, values: (_, ticks) => formatTicks(ticks) },
+      { ...axis, size: 30, space: 70, values: (_, ticks) => formatTimeAxisLabels(ticks) },
       {
         ...axis,
         size: 76,

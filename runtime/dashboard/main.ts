@@ -2,12 +2,12 @@
 import type { Screen } from "../../constructs/metrics/screen";
 import { formatDuration, formatTime } from "./format";
 import { drawGraph } from "./graph";
-import { buildStatusCards, type Sample } from "./state";
+import { buildStatusCards, type PrometheusInstantSample } from "./state";
 import {
-  findEvents,
-  fitTimeWindow,
+  findTimelineEvents,
+  computeQueryWindow,
   SCRAPE_INTERVAL_SECONDS,
-  type Series,
+  type PrometheusRangeSeries,
   type TimelineEvent,
   type TimeWindow,
 } from "./timeline";
@@ -48,12 +48,12 @@ async function requestPrometheus<Data>(path: string, parameters: Record<string, 
   return data;
 }
 
-const queryInstant = async (query: string): Promise<Sample[]> =>
-  (await requestPrometheus<{ result: Sample[] }>("query", { query })).result;
+const queryInstant = async (query: string): Promise<PrometheusInstantSample[]> =>
+  (await requestPrometheus<{ result: PrometheusInstantSample[] }>("query", { query })).result;
 
-const queryRange = async (query: string, { from, to, step }: TimeWindow): Promise<Series[]> =>
+const queryRange = async (query: string, { from, to, step }: TimeWindow): Promise<PrometheusRangeSeries[]> =>
   (
-    await requestPrometheus<{ result: Series[] }>("query_range", {
+    await requestPrometheus<{ result: PrometheusRangeSeries[] }>("query_range", {
       query,
       start: String(from),
       end: String(to),
@@ -143,13 +143,15 @@ function showEvents(events: readonly TimelineEvent[], { to, step }: TimeWindow):
 /** Queries and renders the events and graphs of the last `range` seconds. */
 async function showHistory(range: number): Promise<void> {
   const now = Date.now() / 1000;
-  const eventWindow = fitTimeWindow({ now, range, points: EVENT_POINTS });
+  const eventWindow = computeQueryWindow({ now, range, points: EVENT_POINTS });
   const [[first], ...found] = await Promise.all([
     queryInstant(`min_over_time(min(timestamp(up{job="nomad"}))[${range}s:${SCRAPE_INTERVAL_SECONDS}s])`),
-    ...screen.marks.map(async (mark) => findEvents(mark, await queryRange(mark.expr, eventWindow), eventWindow)),
+    ...screen.marks.map(async (mark) =>
+      findTimelineEvents(mark, await queryRange(mark.expr, eventWindow), eventWindow),
+    ),
   ]);
   const events = found.flat().sort((a, b) => a.at - b.at);
-  const window = fitTimeWindow({ now, range, points: GRAPH_POINTS, firstSample: first && Number(first.value[1]) });
+  const window = computeQueryWindow({ now, range, points: GRAPH_POINTS, firstSample: first && Number(first.value[1]) });
   const series = await Promise.all(panelContainers.map(({ panel }) => queryRange(panel.expr, window)));
   // Discard the results if the operator selected another range while the queries ran.
   if (range !== TIME_RANGES[selectedRange()]) return;
@@ -167,7 +169,7 @@ async function showHistory(range: number): Promise<void> {
 function clearHistory(error: unknown, range: number): void {
   setChildren("events", createErrorItem(error));
   setChildren("period");
-  const window = fitTimeWindow({ now: Date.now() / 1000, range, points: GRAPH_POINTS });
+  const window = computeQueryWindow({ now: Date.now() / 1000, range, points: GRAPH_POINTS });
   for (const { panel, place: container } of panelContainers) drawGraph(panel, [], [], window, container);
 }
 

@@ -3,7 +3,7 @@ import type { CurrentState } from "../../constructs/metrics/screen";
 import { formatDuration, formatTime } from "./format";
 
 /** One element of a Prometheus instant query's result. `value` is `[Unix time, value]`. */
-export interface Sample {
+export interface PrometheusInstantSample {
   metric: Record<string, string>;
   value: [number, string];
 }
@@ -29,7 +29,7 @@ export function buildStatusCards(
     worker = [],
     nodes = [],
     backupLag = [],
-  }: Partial<Record<keyof CurrentState["queries"], readonly Sample[]>>,
+  }: Partial<Record<keyof CurrentState["queries"], readonly PrometheusInstantSample[]>>,
 ): StatusCard[] {
   return [
     { title: "Trading", ...tradingStatus(halt, killSwitch) },
@@ -39,7 +39,10 @@ export function buildStatusCards(
   ];
 }
 
-function tradingStatus(halts: readonly Sample[], killSwitches: readonly Sample[]): CardStatus {
+function tradingStatus(
+  halts: readonly PrometheusInstantSample[],
+  killSwitches: readonly PrometheusInstantSample[],
+): CardStatus {
   const halt = halts.find(({ value }) => Number(value[1]) > 0)?.metric;
   if (halt) {
     const since = Date.parse(halt.since) / 1000;
@@ -55,7 +58,10 @@ function tradingStatus(halts: readonly Sample[], killSwitches: readonly Sample[]
   return { level: "healthy", value: "Not halted", detail: "To stop orders: gvfx trading halt" };
 }
 
-function workerStatus(owners: readonly Sample[], workers: readonly Sample[]): CardStatus {
+function workerStatus(
+  owners: readonly PrometheusInstantSample[],
+  workers: readonly PrometheusInstantSample[],
+): CardStatus {
   const owner = owners.length === 1 ? owners[0].metric.worker_owner : "unknown";
   const detail = `Owner: ${owner}`;
   const active = workers
@@ -75,7 +81,7 @@ function workerStatus(owners: readonly Sample[], workers: readonly Sample[]): Ca
   return { level: "unknown", value: "No data", detail };
 }
 
-function nodesStatus(names: readonly string[], samples: readonly Sample[]): CardStatus {
+function nodesStatus(names: readonly string[], samples: readonly PrometheusInstantSample[]): CardStatus {
   const states = names.map((name) => {
     const sample = samples.find(({ metric }) => metric.node === name);
     return sample === undefined ? "unknown" : Number(sample.value[1]) > 0 ? "up" : "down";
@@ -89,7 +95,7 @@ function nodesStatus(names: readonly string[], samples: readonly Sample[]): Card
 }
 
 /** Returns the status of the backup lag, which is critical above `limit` seconds. */
-function backupLagStatus(limit: number, samples: readonly Sample[]): CardStatus {
+function backupLagStatus(limit: number, samples: readonly PrometheusInstantSample[]): CardStatus {
   const lag = Number(samples[0]?.value[1]);
   const detail = `Current RPO. Alert threshold: ${formatDuration(limit)}`;
   if (!Number.isFinite(lag)) return { level: "unknown", value: "No data", detail };

@@ -11,7 +11,7 @@ export interface TimeWindow {
 }
 
 /** One series of a Prometheus range query's result. Each entry of `values` is `[Unix time, value]`. */
-export interface Series {
+export interface PrometheusRangeSeries {
   metric: Record<string, string>;
   values: [number, string][];
 }
@@ -38,7 +38,7 @@ const MIN_WINDOW_SECONDS = 60;
  * Returns a query window of about `points` steps that covers the last `range` seconds, excluding any time before
  * `firstSample`.
  */
-export function fitTimeWindow({ now, range, points, firstSample = -Infinity }: WindowOptions): TimeWindow {
+export function computeQueryWindow({ now, range, points, firstSample = -Infinity }: WindowOptions): TimeWindow {
   const length = Math.max(MIN_WINDOW_SECONDS, Math.min(range, now - firstSample));
   const step = Math.ceil(length / points / SCRAPE_INTERVAL_SECONDS) * SCRAPE_INTERVAL_SECONDS;
   // Align the window to the step, so that each refresh samples the same instants.
@@ -46,9 +46,9 @@ export function fitTimeWindow({ now, range, points, firstSample = -Infinity }: W
   return { from: to - Math.floor(length / step) * step, to, step };
 }
 
-export function findEvents(
+export function findTimelineEvents(
   { what, by, when }: Mark,
-  series: readonly Series[],
+  series: readonly PrometheusRangeSeries[],
   { from, to, step }: TimeWindow,
 ): TimelineEvent[] {
   return series.flatMap(({ metric, values }) => {

@@ -3,18 +3,18 @@
  * mode.
  */
 import { describeError } from "./http";
-import type { Notify } from "./incident";
-import type { Ledger } from "./ledger";
+import type { IncidentNotifier } from "./incident";
+import type { CutoverLedgerWriter } from "./ledger";
 import type { HealthObserver } from "./observer";
 import { checkEndpoint } from "./probes";
 import { isRollbackUnfinished, type SwitchState } from "./cutover-switches";
-import { evaluateTrigger, type Sample, type Trigger } from "./verdict";
+import { evaluateTrigger, type TriggerSample, type RollbackTriggerRule } from "./verdict";
 import type { ClockAndLogger, GuardianConfig } from "./guardian";
 
 /** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
 const RECONNECT_GRACE_MS = 30_000;
 
-export interface SwitchValues {
+export interface CutoverSwitchValues {
   owner: SwitchState;
   traffic: SwitchState;
 }
@@ -28,8 +28,8 @@ export class AutoRollback {
   constructor(
     private readonly observer: HealthObserver,
     private readonly runtime: ClockAndLogger,
-    private readonly alert: Notify,
-    private readonly ledger: Pick<Ledger, "append">,
+    private readonly alert: IncidentNotifier,
+    private readonly ledger: Pick<CutoverLedgerWriter, "append">,
   ) {
     this.settings = observer.settings;
   }
@@ -38,7 +38,7 @@ export class AutoRollback {
    * Returns whether a trigger still fails when samples up to the end of the last data plane outage are ignored. Legacy
    * uses the same data plane, so errors during such an outage are no reason to roll back.
    */
-  isRollbackRequired(trigger: Trigger, samples: readonly Sample[]): boolean {
+  isRollbackRequired(trigger: RollbackTriggerRule, samples: readonly TriggerSample[]): boolean {
     const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_GRACE_MS);
     return evaluateTrigger(trigger, since, this.runtime.now()).verdict === "fail";
   }
@@ -58,8 +58,8 @@ export class AutoRollback {
    */
   async rollBackIfRequired(
     reasons: readonly string[],
-    seen: SwitchValues | undefined,
-  ): Promise<SwitchValues | undefined> {
+    seen: CutoverSwitchValues | undefined,
+  ): Promise<CutoverSwitchValues | undefined> {
     const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
     if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) return (this.withheldReason = undefined);
     const because = reasons.join("; ") || "completing an interrupted rollback";

@@ -14,7 +14,7 @@ const ALERT_REPEAT_MS = 3_600_000;
  */
 const REPORT_STALE_AFTER_MS = 60_000;
 
-export interface StreamSettings {
+export interface StreamMonitorSettings {
   job: string;
   /** Path of the Nomad variable that holds the job's report. */
   variable: string;
@@ -38,7 +38,7 @@ export class BackupStreamMonitor {
    * missing report.
    */
   constructor(
-    private readonly settings: StreamSettings & { namespace: string },
+    private readonly settings: StreamMonitorSettings & { namespace: string },
     nomad: NomadConnection,
     private readonly runtime: ClockAndLogger,
     private readonly alert: (severity: string, summary: string, facts: Record<string, string>) => void,

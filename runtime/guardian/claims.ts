@@ -22,7 +22,7 @@ export interface Claim {
   downtime?: { step: string; until: string };
 }
 
-export class Claims {
+export class ClaimTracker {
   private all: (Claim & { renewedAt: number })[] = [];
   private readAt = -Infinity;
 

@@ -24,7 +24,7 @@ export interface SwitchState {
   flags: number;
 }
 
-export interface SwitchMove {
+export interface CutoverSwitchChange {
   key: string;
   from: string;
   to: string;
@@ -62,7 +62,7 @@ export class CutoverSwitches {
    * @returns "done" if at least one key was changed.
    * @throws If Consul is unreachable or the keys keep changing. The caller should retry.
    */
-  async rollBack(onMove: (move: SwitchMove) => void): Promise<"done" | "nothing to do"> {
+  async rollBack(onMove: (move: CutoverSwitchChange) => void): Promise<"done" | "nothing to do"> {
     let { owner, traffic } = await this.read();
     let tries = 0;
     let done = false;

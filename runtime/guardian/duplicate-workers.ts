@@ -3,7 +3,12 @@
  * on may be wrong. The guardian cannot stop a worker that was started without the lease, so it turns on the app's kill
  * switch.
  */
-import { CIRCUIT_BREAKER_REASON, FALLBACK_CONFIG_ID, type AgentConfig, type KillSwitch } from "./halt-record";
+import {
+  CIRCUIT_BREAKER_REASON,
+  FALLBACK_AGENT_CONFIG_ID,
+  type TradingAgentConfig,
+  type KillSwitch,
+} from "./halt-record";
 import { sendHttpRequest, describeError, tryParseJson } from "./http";
 import type { TriggerResult } from "./verdict";
 
@@ -105,8 +110,8 @@ export class DuplicateWorkerGuard {
    * @throws If the switch cannot be read.
    */
   private async readSwitch(): Promise<KillSwitchHolder> {
-    const config = await this.requestApi<AgentConfig>("GET", "/agent/config");
-    if (config.id === FALLBACK_CONFIG_ID || typeof config.kill_switch !== "boolean")
+    const config = await this.requestApi<TradingAgentConfig>("GET", "/agent/config");
+    if (config.id === FALLBACK_AGENT_CONFIG_ID || typeof config.kill_switch !== "boolean")
       throw new Error("the app cannot read its kill switch");
     if (!config.kill_switch) return "off";
     if (config.kill_switch_reason === CIRCUIT_BREAKER_REASON) return "breaker";

@@ -1,8 +1,8 @@
 /** Pure functions that derive the causes and symptoms of an outage from health check results. */
-import type { Observation, OutageSettings } from "./observer";
+import type { HealthCheckResults, OutageSettings } from "./observer";
 import type { Verdict } from "./verdict";
 
-export interface Finding {
+export interface OutageFinding {
   id: string;
   text: string;
   /** True for a cause of an outage. Otherwise the finding is a symptom: trading or serving has stopped. */
@@ -19,19 +19,19 @@ export interface Finding {
  * The activity expected of the worker (holding the lease, delivering fresh market data), and the time since market data
  * last arrived.
  */
-export interface WorkerExpectation {
+export interface ExpectedWorkerActivity {
   lease: boolean;
   data: boolean;
   silentMs: number;
 }
 
-export function listFindings(
-  seen: Observation,
+export function listOutageFindings(
+  seen: HealthCheckResults,
   { endpoints, maxSilenceMs = Infinity }: OutageSettings,
-  expected: WorkerExpectation,
-): Finding[] {
+  expected: ExpectedWorkerActivity,
+): OutageFinding[] {
   const { errors, owner } = seen;
-  const findings: Finding[] = [];
+  const findings: OutageFinding[] = [];
   if (errors.consul)
     findings.push({ id: "consul", cause: true, text: `Consul is down or unreachable (${errors.consul})` });
   if (errors.nomad)
@@ -81,7 +81,7 @@ export function listFindings(
 }
 
 /** Returns whether a finding prevents market data from being written or read. */
-export function blocksMarketData({ id }: Finding): boolean {
+export function blocksMarketData({ id }: OutageFinding): boolean {
   return ["consul", "worker", "api", "service:postgres", "service:convex"].includes(id);
 }
 
@@ -89,9 +89,9 @@ export function blocksMarketData({ id }: Finding): boolean {
  * Returns a verdict on whether Nomad's worker holds the lease and delivers fresh market data. The watch period after
  * the cutover requires this evidence.
  */
-export function judgeTrading(
-  { errors, owner, fresh }: Observation,
-  findings: readonly Finding[],
+export function judgeNomadWorkerHealth(
+  { errors, owner, fresh }: HealthCheckResults,
+  findings: readonly OutageFinding[],
 ): { verdict: Verdict; reason: string } {
   if (errors.consul) return { verdict: "inconclusive", reason: `Consul cannot be read (${errors.consul})` };
   if (owner === undefined) return { verdict: "inconclusive", reason: "the lease was not read yet" };

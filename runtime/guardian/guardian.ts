@@ -3,15 +3,15 @@
  * change, and rolls back if permitted.
  */
 import { AlertQueue, HeartbeatSender, type AlertSettings } from "./alerts";
-import { AutoRollback, type SwitchValues } from "./auto-rollback";
+import { AutoRollback, type CutoverSwitchValues } from "./auto-rollback";
 import { BackupMonitor, type BackupSettings } from "./backup-monitor";
-import { BackupStreamMonitor, type StreamSettings } from "./backup-stream-monitor";
-import { Claims } from "./claims";
+import { BackupStreamMonitor, type StreamMonitorSettings } from "./backup-stream-monitor";
+import { ClaimTracker } from "./claims";
 import { resolveUrl, type AlertSecrets } from "./alert-destination";
 import { FailedDeploymentReverter, type FailedDeploymentSettings } from "./failed-deployments";
 import { describeError } from "./http";
-import type { Notify } from "./incident";
-import { Ledger, type NomadConnection } from "./ledger";
+import type { IncidentNotifier } from "./incident";
+import { CutoverLedgerWriter, type NomadConnection } from "./ledger";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
 import type { MetricsSnapshot } from "./metrics";
 import { HealthObserver, type OutageSettings } from "./observer";
@@ -28,14 +28,15 @@ import {
   combineVerdicts,
   samplesInWindow,
   type TriggerResult,
-  type Sample,
-  type Trigger,
+  type TriggerSample,
+  type RollbackTriggerRule,
   type Verdict,
 } from "./verdict";
 
-export type TriggerName = "duplicateIngestionRuns" | "unresolvedConvexWriteFailures" | "apiErrorRatio" | "rlErrorRatio";
+export type RollbackTriggerName =
+  "duplicateIngestionRuns" | "unresolvedConvexWriteFailures" | "apiErrorRatio" | "rlErrorRatio";
 
-export const TRIGGER_NAMES: readonly TriggerName[] = [
+export const ROLLBACK_TRIGGER_NAMES: readonly RollbackTriggerName[] = [
   "duplicateIngestionRuns",
   "unresolvedConvexWriteFailures",
   "apiErrorRatio",
@@ -50,7 +51,7 @@ export interface GuardianConfig {
   /** Port that serves /healthz and /metrics. */
   port: number;
   sources: SamplerSettings;
-  triggers: Record<TriggerName, Trigger>;
+  triggers: Record<RollbackTriggerName, RollbackTriggerRule>;
   keys: { workerOwner: string; workerLease: string; traffic: string; claims: string; tradingHalt: string };
   /** Nomad variable path prefix for the guardian's ledger entries. */
   ledger: string;
@@ -59,7 +60,7 @@ export interface GuardianConfig {
   alerts: AlertSettings;
   outages: OutageSettings;
   backup: BackupSettings;
-  backupStream: StreamSettings;
+  backupStream: StreamMonitorSettings;
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
   spread: RebalanceSettings;
@@ -91,13 +92,13 @@ const SEVERITY_BY_VERDICT = { fail: "critical", inconclusive: "warning", pass: "
 export class Guardian {
   private readonly sources: TriggerSampler;
   private readonly switches: CutoverSwitches;
-  readonly ledger: Ledger;
+  readonly ledger: CutoverLedgerWriter;
   private readonly alerts: AlertQueue;
   private readonly heartbeat: HeartbeatSender;
   private readonly backup: BackupMonitor;
   private readonly systemJobs: SystemJobRescheduler;
   private readonly duplicateWorkerGuard: DuplicateWorkerGuard;
-  private readonly claims: Claims;
+  private readonly claims: ClaimTracker;
   private readonly observer: HealthObserver;
   readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
@@ -108,15 +109,15 @@ export class Guardian {
   private readonly spread: ReplicaRebalancer;
   readonly prometheusAlerts: PrometheusAlertForwarder;
   /** The last verdict of each trigger that was reported to the operator, or its initial pass. */
-  private readonly reported: Partial<Record<TriggerName, string>> = {};
-  private readonly samples: Record<TriggerName, Sample[]> = {
+  private readonly reported: Partial<Record<RollbackTriggerName, string>> = {};
+  private readonly samples: Record<RollbackTriggerName, TriggerSample[]> = {
     duplicateIngestionRuns: [],
     unresolvedConvexWriteFailures: [],
     apiErrorRatio: [],
     rlErrorRatio: [],
   };
-  private readonly judgements: Partial<Record<TriggerName, TriggerResult>> = {};
-  private lastSwitches: SwitchValues | undefined;
+  private readonly judgements: Partial<Record<RollbackTriggerName, TriggerResult>> = {};
+  private lastSwitches: CutoverSwitchValues | undefined;
   /** Whether Consul responded in the current round of the main loop. */
   private isConsulReachable = false;
   private rounds = 0;
@@ -134,7 +135,7 @@ export class Guardian {
     resolveUrl(settings.alerts.destination, access.alertSecrets);
     this.sources = new TriggerSampler(settings.sources, access, runtime.now);
     this.switches = new CutoverSwitches(access.consul, settings.keys);
-    this.ledger = new Ledger(
+    this.ledger = new CutoverLedgerWriter(
       { folder: settings.ledger, namespace: settings.namespace, writer: access.writer },
       access.nomad,
       runtime,
@@ -153,7 +154,7 @@ export class Guardian {
       runtime,
       (severity, summary, facts) => this.alert("system-job", severity, summary, facts),
     );
-    const notify: Notify = (kind, severity, summary, facts) => {
+    const notify: IncidentNotifier = (kind, severity, summary, facts) => {
       runtime.log(severity === "critical" ? "error" : "info", summary);
       this.ledger.append(kind, { severity, summary, ...facts });
       this.alert(kind, severity, summary, { owner: this.currentSwitchValues().workerOwner, ...facts });
@@ -163,7 +164,7 @@ export class Guardian {
       access.apiToken,
       (severity, summary, facts) => notify("one-worker", severity, summary, facts),
     );
-    this.claims = new Claims(runtime.now);
+    this.claims = new ClaimTracker(runtime.now);
     this.observer = new HealthObserver(settings, access, runtime.now, this.switches, this.claims);
     const haltSettings = {
       api: settings.sources.api,
@@ -228,7 +229,9 @@ export class Guardian {
     // Check the data plane before a rollback, because the observer's periodic check may still be waiting for its
     // timeout.
     if (
-      TRIGGER_NAMES.some((name) => this.rollback.isRollbackRequired(this.settings.triggers[name], this.samples[name]))
+      ROLLBACK_TRIGGER_NAMES.some((name) =>
+        this.rollback.isRollbackRequired(this.settings.triggers[name], this.samples[name]),
+      )
     )
       await this.observer.checkDataPlane();
     this.evaluateTriggers();
@@ -338,7 +341,7 @@ export class Guardian {
    * unreachable becomes missing data: the fault may be this node's network, and an isolated guardian must not roll back
    * healthy services.
    */
-  private attributeSample(sample: Sample): Sample | undefined {
+  private attributeSample(sample: TriggerSample): TriggerSample | undefined {
     if (!this.lastSwitches) return { at: sample.at, missing: "it is not known yet where traffic goes" };
     if (this.lastSwitches.traffic.value !== "nomad" || this.claims.isInDowntime()) return undefined;
     return "error" in sample && sample.error && !this.isConsulReachable
@@ -349,13 +352,13 @@ export class Guardian {
       : sample;
   }
 
-  private addSamples(name: TriggerName, taken: (Sample | undefined)[]): void {
+  private addSamples(name: RollbackTriggerName, taken: (TriggerSample | undefined)[]): void {
     this.samples[name].push(...taken.filter((sample) => sample !== undefined));
     this.samples[name] = samplesInWindow(this.samples[name], this.settings.triggers[name].windowMs, this.runtime.now());
   }
 
   private evaluateTriggers(): void {
-    for (const name of TRIGGER_NAMES) {
+    for (const name of ROLLBACK_TRIGGER_NAMES) {
       const before = this.judgements[name]?.verdict;
       const judgement = evaluateTrigger(this.settings.triggers[name], this.samples[name], this.runtime.now());
       this.judgements[name] = judgement;
@@ -377,7 +380,7 @@ export class Guardian {
     }
   }
 
-  private reportVerdict(name: TriggerName, facts: TriggerResult): void {
+  private reportVerdict(name: RollbackTriggerName, facts: TriggerResult): void {
     const { verdict, reason } = facts;
     const previous = this.reported[name];
     // A guardian always starts with too few samples, so neither the initial inconclusive verdict nor the first pass is
@@ -401,7 +404,7 @@ export class Guardian {
     });
   }
 
-  private requiresRollback(name: TriggerName): boolean {
+  private requiresRollback(name: RollbackTriggerName): boolean {
     return (
       this.judgements[name]?.verdict === "fail" &&
       this.rollback.isRollbackRequired(this.settings.triggers[name], this.samples[name])
@@ -409,7 +412,7 @@ export class Guardian {
   }
 
   private async rollBackIfRequired(): Promise<void> {
-    const reasons = TRIGGER_NAMES.filter((name) => this.requiresRollback(name)).map(
+    const reasons = ROLLBACK_TRIGGER_NAMES.filter((name) => this.requiresRollback(name)).map(
       (name) => `${name}: ${this.judgements[name]?.reason}`,
     );
     this.lastSwitches = (await this.rollback.rollBackIfRequired(reasons, this.lastSwitches)) ?? this.lastSwitches;
@@ -419,7 +422,10 @@ export class Guardian {
     if (this.runtime.now() < this.nextSummaryAt) return;
     this.nextSummaryAt = this.runtime.now() + this.settings.summaryIntervalMs;
     const each = Object.fromEntries(
-      TRIGGER_NAMES.map((name) => [name, `${this.judgements[name]?.verdict}: ${this.judgements[name]?.reason}`]),
+      ROLLBACK_TRIGGER_NAMES.map((name) => [
+        name,
+        `${this.judgements[name]?.verdict}: ${this.judgements[name]?.reason}`,
+      ]),
     );
     const { verdict, reason } = this.outages.trading ?? { verdict: "inconclusive", reason: "not checked yet" };
     this.ledger.append("summary", {
@@ -432,7 +438,7 @@ export class Guardian {
   }
 
   verdict(): Verdict {
-    return combineVerdicts(TRIGGER_NAMES.map((name) => this.judgements[name]?.verdict ?? "inconclusive"));
+    return combineVerdicts(ROLLBACK_TRIGGER_NAMES.map((name) => this.judgements[name]?.verdict ?? "inconclusive"));
   }
 
   private currentSwitchValues(): { workerOwner: string; traffic: string } {
@@ -483,7 +489,7 @@ export class Guardian {
     };
     return {
       triggers: Object.fromEntries(
-        TRIGGER_NAMES.map((name) => [
+        ROLLBACK_TRIGGER_NAMES.map((name) => [
           name,
           { ...(this.judgements[name] ?? none), threshold: this.settings.triggers[name].threshold },
         ]),

@@ -4,7 +4,7 @@
  */
 
 /** A trading halt. `since` is an ISO timestamp, or empty if the Consul key was written manually. */
-export interface Halt {
+export interface TradingHalt {
   readonly since: string;
   readonly reason: string;
 }
@@ -13,7 +13,7 @@ export interface Halt {
  * The latest halt as stored in Consul. Resuming keeps the record, so that the kill switch of an ended halt is not
  * mistaken for a new halt.
  */
-export type HaltRecord = Halt &
+export type HaltRecord = TradingHalt &
   ({ readonly state: "halted" } | { readonly state: "resumed"; readonly resumedAt: string });
 
 export interface KillSwitch {
@@ -22,7 +22,7 @@ export interface KillSwitch {
 }
 
 /** Response of the app's GET /agent/config. */
-export interface AgentConfig {
+export interface TradingAgentConfig {
   readonly id?: string;
   readonly kill_switch?: boolean;
   readonly kill_switch_reason?: string | null;
@@ -39,10 +39,10 @@ export const CIRCUIT_BREAKER_REASON = "account_risk_circuit_breaker";
  * ID of the placeholder configuration that the app returns when its store fails. It always shows the kill switch as
  * off.
  */
-export const FALLBACK_CONFIG_ID = "local-fallback";
+export const FALLBACK_AGENT_CONFIG_ID = "local-fallback";
 /** API path that sets the kill switch. The app has a single kill switch, and ignores the agent ID in the path. */
 export const KILL_SWITCH_PATH = "/agents/gold-rl-agent/kill-switch";
-export const SWITCH_REASON_PREFIX = "gvfx-halt ";
+export const KILL_SWITCH_REASON_PREFIX = "gvfx-halt ";
 
 /** Serializes a halt record as the value of its Consul key. */
 export function formatHaltRecord({ state, ...rest }: HaltRecord): string {
@@ -71,13 +71,13 @@ function parseStringFields(text: string): Record<string, string> {
 }
 
 /** Encodes a halt as a kill switch reason, so that the halt can be recovered without Consul. */
-export function formatSwitchReason({ since, reason }: Halt): string {
-  return `${SWITCH_REASON_PREFIX}${since}: ${reason}`;
+export function formatKillSwitchReason({ since, reason }: TradingHalt): string {
+  return `${KILL_SWITCH_REASON_PREFIX}${since}: ${reason}`;
 }
 
 /** Decodes the halt in a kill switch reason. Returns undefined if the reason was not set by a halt. */
-export function parseSwitchReason(text: string | null | undefined): Halt | undefined {
-  const match = new RegExp(`^${SWITCH_REASON_PREFIX}(\\S*): ([^]*)$`).exec(text ?? "");
+export function parseKillSwitchReason(text: string | null | undefined): TradingHalt | undefined {
+  const match = new RegExp(`^${KILL_SWITCH_REASON_PREFIX}(\\S*): ([^]*)$`).exec(text ?? "");
   return match ? { since: match[1], reason: match[2] } : undefined;
 }
 
@@ -88,9 +88,9 @@ export function parseSwitchReason(text: string | null | undefined): Halt | undef
 export function findActiveHalt(
   record: HaltRecord | undefined,
   switchReasons: readonly (string | null | undefined)[],
-): Halt | undefined {
+): TradingHalt | undefined {
   if (record?.state === "halted") return { since: record.since, reason: record.reason };
-  return switchReasons.map(parseSwitchReason).find((halt) => halt && (!record || halt.since > record.resumedAt));
+  return switchReasons.map(parseKillSwitchReason).find((halt) => halt && (!record || halt.since > record.resumedAt));
 }
 
 /** Returns whether the kill switch is on and the app will not turn it off automatically. */

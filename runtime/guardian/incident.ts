@@ -2,7 +2,7 @@
  * Groups outage findings (causes and symptoms) into one incident. Pages when the incident begins or gains a finding,
  * and sends one alert when it resolves.
  */
-import type { Finding } from "./findings";
+import type { OutageFinding } from "./findings";
 
 /** The parts of an unresolved incident that have been reported to the operator. */
 export interface OpenIncident {
@@ -14,7 +14,7 @@ export interface OpenIncident {
   stopped: boolean;
 }
 
-export type Notify = (kind: string, severity: string, summary: string, facts: Record<string, string>) => void;
+export type IncidentNotifier = (kind: string, severity: string, summary: string, facts: Record<string, string>) => void;
 
 export class Incident {
   /** Recently seen findings, by ID. A finding is kept through short gaps, so that a crash loop also pages. */
@@ -26,7 +26,7 @@ export class Incident {
   constructor(
     private readonly settings: { pageAfterMs: number; resolveAfterMs: number },
     private readonly now: () => number,
-    private readonly notify: Notify,
+    private readonly notify: IncidentNotifier,
   ) {}
 
   /** Continues an incident that a previous guardian stored. */
@@ -40,7 +40,7 @@ export class Incident {
    * Records the current findings, and sends a page or a recovery alert if one is due.
    * @param state `complete` is true when every health check has a result.
    */
-  update(findings: readonly Finding[], { downtime, complete }: { downtime: boolean; complete: boolean }): void {
+  update(findings: readonly OutageFinding[], { downtime, complete }: { downtime: boolean; complete: boolean }): void {
     const now = this.now();
     const active = findings.filter(({ mayBePlanned: plannable, explained }) => !explained && !(downtime && plannable));
     for (const finding of findings)
@@ -53,14 +53,14 @@ export class Incident {
         if (now - seenAt >= this.settings.resolveAfterMs) this.recent.delete(id);
     // Forget recovered findings, so that they page again if they recur.
     if (this.open) this.open.paged = this.open.paged.filter((id) => this.recent.has(id));
-    const isDue = ({ id, confirmed }: Finding) =>
+    const isDue = ({ id, confirmed }: OutageFinding) =>
       confirmed || now - (this.recent.get(id)?.since ?? now) >= this.settings.pageAfterMs;
     if (active.some((finding) => isDue(finding) && !this.open?.paged.includes(finding.id))) this.page(active);
     else if (this.open && complete) this.reportRecovery(this.open, findings);
     this.pending = active.some(({ id }) => !this.open?.paged.includes(id));
   }
 
-  private page(findings: readonly Finding[]): void {
+  private page(findings: readonly OutageFinding[]): void {
     const ids = findings.map(({ id }) => id);
     const causes = findings.filter(({ cause }) => cause).map(({ id }) => id);
     const symptoms = ids.filter((id) => !causes.includes(id));
@@ -85,7 +85,7 @@ export class Incident {
     });
   }
 
-  private reportRecovery(open: OpenIncident, findings: readonly Finding[]): void {
+  private reportRecovery(open: OpenIncident, findings: readonly OutageFinding[]): void {
     const facts = { causes: open.causes.join(" "), symptoms: open.symptoms.join(" ") };
     if (this.recent.size === 0) {
       this.open = undefined;
@@ -110,6 +110,6 @@ export class Incident {
   }
 }
 
-function formatFindings(findings: readonly Finding[]): string {
+function formatFindings(findings: readonly OutageFinding[]): string {
   return findings.map(({ text }) => `${text}.`).join(" ");
 }

@@ -29,7 +29,7 @@ export interface NomadVariable {
 const MAX_QUEUED_ENTRIES = 500;
 const TIMEOUT_MS = 10_000;
 
-export class Ledger {
+export class CutoverLedgerWriter {
   private readonly folder: string;
   private readonly namespace: string;
   private readonly writer: string;

@@ -1,6 +1,6 @@
 /** The guardian's HTTP server. Serves /healthz and /metrics, and receives alerts from Prometheus. */
 import { createServer, type Server } from "node:http";
-import type { Halt } from "./halt-record";
+import type { TradingHalt } from "./halt-record";
 import type { PrometheusAlertForwarder } from "./prometheus-alerts";
 import type { TriggerResult } from "./verdict";
 
@@ -41,7 +41,7 @@ export interface MetricsSnapshot {
   /** IDs of the reported outage causes and symptoms. */
   outages?: readonly string[];
   /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
-  tradingHalt?: Halt | null;
+  tradingHalt?: TradingHalt | null;
 }
 
 function tradingHaltSamples(halt: MetricsSnapshot["tradingHalt"]): [string, number][] {

@@ -10,11 +10,11 @@ export interface Job {
   Type: string;
   Stop: boolean;
   Version: number;
-  Constraints?: Constraint[] | null;
-  TaskGroups: { Name: string; Count: number; Constraints?: Constraint[] | null }[];
+  Constraints?: JobConstraint[] | null;
+  TaskGroups: { Name: string; Count: number; Constraints?: JobConstraint[] | null }[];
 }
 
-export interface Constraint {
+export interface JobConstraint {
   LTarget: string;
   Operand: string;
   RTarget: string;

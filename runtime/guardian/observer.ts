@@ -1,7 +1,7 @@
 /** Keeps the latest result of each health check. Checks run independently, so one that hangs delays no other. */
 import { describeAllocationFailure } from "./allocations";
-import type { Claims } from "./claims";
-import type { AgentConfig } from "./halt-record";
+import type { ClaimTracker } from "./claims";
+import type { TradingAgentConfig } from "./halt-record";
 import { sendHttpRequest, describeError, tryParseJson } from "./http";
 import { NomadJobsClient, type Node } from "./nomad-jobs";
 import { checkEndpoint } from "./probes";
@@ -9,7 +9,7 @@ import type { KvEntry, CutoverSwitches } from "./cutover-switches";
 import { hasFreshMarketData } from "./ingestion-runs";
 import type { GuardianCredentials, GuardianConfig } from "./guardian";
 
-export interface Endpoint {
+export interface HealthCheckEndpoint {
   /**
    * ID of the finding that is reported when this endpoint is down, such as "node:server-1", "service:postgres", "vault"
    * or "api".
@@ -22,7 +22,7 @@ export interface Endpoint {
 }
 
 export interface OutageSettings {
-  endpoints: readonly Endpoint[];
+  endpoints: readonly HealthCheckEndpoint[];
   workerJob: string;
   /** HTTP header that makes the gateway route a request to Nomad's services, regardless of the traffic switch. */
   sideHeader: string;
@@ -36,7 +36,7 @@ export interface OutageSettings {
 }
 
 /** Results of the health checks. Each value comes from the last successful read. */
-export interface Observation {
+export interface HealthCheckResults {
   /** Latest error of each check, by check ID. A check that has never finished has no entry. */
   errors: Record<string, string | undefined>;
   owner?: string;
@@ -61,7 +61,7 @@ const isDataPlaneCheck = (id: string): boolean => id.startsWith("service:");
 export class HealthObserver {
   private readonly apiToken: string;
   readonly nomad: NomadJobsClient;
-  readonly latest: Observation;
+  readonly latest: HealthCheckResults;
   private dataTimestamps = "";
   dataPlaneDownAt = -Infinity;
   private readonly running = new Set<string>();
@@ -72,7 +72,7 @@ export class HealthObserver {
     access: GuardianCredentials,
     private readonly now: () => number,
     readonly switches: CutoverSwitches,
-    readonly claims: Claims,
+    readonly claims: ClaimTracker,
   ) {
     this.apiToken = access.apiToken;
     this.nomad = new NomadJobsClient(access.nomad, settings.namespace);
@@ -183,7 +183,7 @@ export class HealthObserver {
   private async readKillSwitch(): Promise<void> {
     // GET /agent/config creates the configuration if there is none, which must not happen before the data has moved.
     if (this.latest.owner !== "nomad" || this.claims.isInDowntime()) return void (this.latest.killSwitch = undefined);
-    const config = await this.readApi<AgentConfig>("/agent/config");
+    const config = await this.readApi<TradingAgentConfig>("/agent/config");
     this.latest.killSwitch = config.kill_switch ? config.kill_switch_reason || "no reason given" : undefined;
   }
 

@@ -54,7 +54,7 @@ const RESOURCE_KEYS: Readonly<Record<string, string>> = {
  * Returns the environment field that raises a task's memory limit. The field is always `memoryMax`: memory
  * oversubscription is enabled, so it also raises a limit that was set by `memory` alone.
  */
-export function findMemoryField(job: string, task: string): string | undefined {
+export function findMemoryLimitField(job: string, task: string): string | undefined {
   // For a service that is defined only by a record in contracts/services.ts, the task has the same name as the job.
   const key =
     task === job
@@ -87,7 +87,7 @@ export function findOomKills({ ID, JobID, NodeName, TaskStates }: Allocation): O
           at: Math.floor(Time / 1e6),
           confirmed,
           restarted,
-          field: findMemoryField(JobID, task),
+          field: findMemoryLimitField(JobID, task),
         },
       ];
     });

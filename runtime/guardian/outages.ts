@@ -2,11 +2,11 @@
  * Pages for outages that stop ingestion, trading or serving. Depends neither on Prometheus nor on a completed round of
  * the rollback triggers.
  */
-import { blocksMarketData, judgeTrading, listFindings, type Finding } from "./findings";
+import { blocksMarketData, judgeNomadWorkerHealth, listOutageFindings, type OutageFinding } from "./findings";
 import { describeError } from "./http";
-import { Incident, type Notify, type OpenIncident } from "./incident";
-import type { Ledger, NomadVariable } from "./ledger";
-import type { Observation, HealthObserver, OutageSettings } from "./observer";
+import { Incident, type IncidentNotifier, type OpenIncident } from "./incident";
+import type { CutoverLedgerWriter, NomadVariable } from "./ledger";
+import type { HealthCheckResults, HealthObserver, OutageSettings } from "./observer";
 import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
 import type { ClockAndLogger } from "./guardian";
 
@@ -25,7 +25,7 @@ const OUTAGE_AFTERMATH_MS = 360_000;
  * then revokes the token, removes the socket and starts another guardian. The orphan would report healthy servers as
  * down.
  */
-const isOrphaned = ({ consul = "", nomad = "" }: Observation["errors"]): boolean =>
+const isOrphaned = ({ consul = "", nomad = "" }: HealthCheckResults["errors"]): boolean =>
   consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
 
 export class OutageMonitor {
@@ -43,8 +43,8 @@ export class OutageMonitor {
    * so each is expected only once it has been observed.
    */
   private legacy = { lease: false, data: false };
-  findings: Finding[] = [];
-  trading: ReturnType<typeof judgeTrading> | undefined;
+  findings: OutageFinding[] = [];
+  trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
   private dataExpectedSince: number;
   private legacyUnleasedSince: number;
   private stoppedAt = -Infinity;
@@ -58,8 +58,8 @@ export class OutageMonitor {
   constructor(
     readonly observer: HealthObserver,
     { now, log }: ClockAndLogger,
-    notify: Notify,
-    private readonly ledger: Pick<Ledger, "append">,
+    notify: IncidentNotifier,
+    private readonly ledger: Pick<CutoverLedgerWriter, "append">,
     readonly tradingHalt: TradingHaltEnforcer,
   ) {
     this.settings = observer.settings.outages;
@@ -79,7 +79,7 @@ export class OutageMonitor {
     if (seen.owner !== undefined) this.trackLegacyWorker(seen);
     const expected =
       seen.owner === "legacy" ? this.legacy : { lease: seen.owner !== undefined, data: seen.owner === "nomad" };
-    this.findings = listFindings(seen, this.settings, {
+    this.findings = listOutageFindings(seen, this.settings, {
       ...expected,
       silentMs: now - Math.max(seen.dataChangedAt, this.dataExpectedSince),
     });
@@ -112,7 +112,7 @@ export class OutageMonitor {
     this.caughtUp ||=
       state.complete && !this.outage.pending && !this.halt.pending && (state.downtime || !this.awaitsData(seen));
 
-    const trading = judgeTrading(seen, this.findings);
+    const trading = judgeNomadWorkerHealth(seen, this.findings);
     if (trading.verdict !== this.trading?.verdict) this.ledger.append("trading", trading);
     this.trading = trading;
   }
@@ -121,14 +121,14 @@ export class OutageMonitor {
    * Returns whether the guardian still needs new market data as proof that a worker runs. After a short power cut, a
    * dead worker's lease is still held and its data is still fresh.
    */
-  private awaitsData({ owner, dataAdvanced }: Observation): boolean {
+  private awaitsData({ owner, dataAdvanced }: HealthCheckResults): boolean {
     const streams = owner === "nomad" && this.settings.maxSilenceMs !== undefined;
     return (
       streams && !dataAdvanced && !this.findings.some((finding) => finding.id === "data" || blocksMarketData(finding))
     );
   }
 
-  private trackLegacyWorker({ owner, leaseHeld = false, fresh = false, dataChangedAt }: Observation): void {
+  private trackLegacyWorker({ owner, leaseHeld = false, fresh = false, dataChangedAt }: HealthCheckResults): void {
     const owns = owner === "legacy";
     if (!owns || leaseHeld) this.legacyUnleasedSince = this.now();
     const runsWithoutLease = dataChangedAt > this.legacyUnleasedSince + this.settings.pageAfterMs;

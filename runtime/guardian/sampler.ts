@@ -3,7 +3,7 @@
  * the retry queue.
  */
 import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "./http";
-import { MonitorPassTracker, type DataSourceStatus } from "./monitor-passes";
+import { DataSourceMonitorTracker, type DataSourceStatus } from "./monitor-passes";
 import {
   findFailedRunIds,
   hasFreshMarketData,
@@ -11,7 +11,7 @@ import {
   type RetryQueueItem,
   type IngestionRun,
 } from "./ingestion-runs";
-import type { Sample } from "./verdict";
+import type { TriggerSample } from "./verdict";
 
 export interface SamplerSettings {
   /** Base URL of the API, through the gateway. */
@@ -48,10 +48,10 @@ const DNS_RESOLVER_ERROR_CODES = new Set([
  * Converts a probe's outcome to a sample. A 2xx status is a success. A 5xx status, a timeout or a refused connection is
  * an error. Any other status concerns the request rather than the service's health, and counts as missing data.
  */
-export async function sampleProbe(
+export async function convertProbeToSample(
   answer: Promise<HttpResponse>,
   now: () => number,
-): Promise<{ sample: Sample; text: string | undefined }> {
+): Promise<{ sample: TriggerSample; text: string | undefined }> {
   try {
     const { status, text } = await answer;
     const at = now();
@@ -72,7 +72,7 @@ export async function sampleProbe(
 
 export class TriggerSampler {
   private readonly authorization: { authorization: string };
-  private readonly passes: MonitorPassTracker;
+  private readonly passes: DataSourceMonitorTracker;
   private statusUnreadable = false;
 
   constructor(
@@ -81,15 +81,15 @@ export class TriggerSampler {
     private readonly now: () => number,
   ) {
     this.authorization = { authorization: `Bearer ${secrets.apiToken}` };
-    this.passes = new MonitorPassTracker(settings.monitorIntervalMs);
+    this.passes = new DataSourceMonitorTracker(settings.monitorIntervalMs);
   }
 
   /** Probes the API twice: its health endpoint, and an endpoint that reads from its store. */
-  async probeApi(): Promise<{ samples: Sample[]; fresh: boolean }> {
+  async probeApi(): Promise<{ samples: TriggerSample[]; fresh: boolean }> {
     const { api, probeTimeoutMs, readTimeoutMs } = this.settings;
     const [health, status] = await Promise.all([
-      sampleProbe(sendHttpRequest(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
-      sampleProbe(
+      convertProbeToSample(sendHttpRequest(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
+      convertProbeToSample(
         sendHttpRequest(`${api}/data-sources/status`, { headers: this.authorization, timeoutMs: readTimeoutMs }),
         this.now,
       ),
@@ -100,9 +100,9 @@ export class TriggerSampler {
     return { samples: [health.sample, status.sample], fresh: hasFreshMarketData(rows, this.now()) };
   }
 
-  async probeRlService(): Promise<Sample> {
+  async probeRlService(): Promise<TriggerSample> {
     return (
-      await sampleProbe(
+      await convertProbeToSample(
         sendHttpRequest(`${this.settings.rlService}/health`, { timeoutMs: this.settings.probeTimeoutMs }),
         this.now,
       )
@@ -117,7 +117,7 @@ export class TriggerSampler {
   async readIngestion(
     windowsMs: { duplicates: number; failures: number },
     fresh: boolean,
-  ): Promise<{ duplicates: Sample; failures: Sample }> {
+  ): Promise<{ duplicates: TriggerSample; failures: TriggerSample }> {
     const [runs, retries] = await Promise.all([
       this.readRuns(Math.max(windowsMs.duplicates, windowsMs.failures)),
       this.readRetries(),

@@ -3,20 +3,20 @@
  * switch on, and announces each halt and resume. Never ends a halt.
  */
 import {
-  FALLBACK_CONFIG_ID,
+  FALLBACK_AGENT_CONFIG_ID,
   findActiveHalt,
   formatHaltRecord,
-  formatSwitchReason,
+  formatKillSwitchReason,
   KILL_SWITCH_PATH,
   parseHaltRecord,
   isKillSwitchLatched,
-  type AgentConfig,
-  type Halt,
+  type TradingAgentConfig,
+  type TradingHalt,
   type HaltRecord,
   type KillSwitch,
 } from "./halt-record";
 import { sendHttpRequest, describeError, tryParseJson } from "./http";
-import type { Notify } from "./incident";
+import type { IncidentNotifier } from "./incident";
 import type { KvEntry, CutoverSwitches } from "./cutover-switches";
 import type { ClockAndLogger } from "./guardian";
 
@@ -38,7 +38,7 @@ export class TradingHaltEnforcer {
   /** The halt record as last read from Consul. */
   private record: HaltRecord | undefined;
   /** The active halt, if any. */
-  halt: Halt | undefined;
+  halt: TradingHalt | undefined;
   /** Whether the halt record has been read from Consul at least once. */
   hasReadRecord = false;
   /** The last announcement. Stored with the open incidents, so that a replacement guardian does not repeat it. */
@@ -55,7 +55,7 @@ export class TradingHaltEnforcer {
     private readonly settings: { api: string; apiToken: string; key: string; idleIntervalMs: number },
     private readonly consul: Pick<CutoverSwitches, "request">,
     private readonly runtime: ClockAndLogger,
-    private readonly notify: Notify,
+    private readonly notify: IncidentNotifier,
   ) {}
 
   /**
@@ -75,7 +75,7 @@ export class TradingHaltEnforcer {
       const index = await this.readRecord().catch(note);
       // While the API is down and the kill switch cannot be read, keep the last known halt, which may not be recorded
       // in Consul yet.
-      const remembered = this.halt && formatSwitchReason(this.halt);
+      const remembered = this.halt && formatKillSwitchReason(this.halt);
       const halt = (this.halt = findActiveHalt(this.record, [killSwitch?.reason, remembered]));
       if (!halt) return;
       if (killSwitch && !isKillSwitchLatched(killSwitch)) await this.enableKillSwitch(halt).catch(note);
@@ -118,7 +118,7 @@ export class TradingHaltEnforcer {
     return entry.ModifyIndex;
   }
 
-  private async storeRecord(halt: Halt, index: number): Promise<void> {
+  private async storeRecord(halt: TradingHalt, index: number): Promise<void> {
     const { key } = this.settings;
     const { status, text } = await this.consul.request(
       "PUT",
@@ -131,16 +131,16 @@ export class TradingHaltEnforcer {
   }
 
   private async readKillSwitch(): Promise<KillSwitch> {
-    const config = await this.requestApi<AgentConfig>("GET", "/agent/config");
-    if (config.id === FALLBACK_CONFIG_ID || typeof config.kill_switch !== "boolean")
+    const config = await this.requestApi<TradingAgentConfig>("GET", "/agent/config");
+    if (config.id === FALLBACK_AGENT_CONFIG_ID || typeof config.kill_switch !== "boolean")
       throw new Error("the app cannot read its kill switch");
     return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
   }
 
-  private async enableKillSwitch(halt: Halt): Promise<void> {
+  private async enableKillSwitch(halt: TradingHalt): Promise<void> {
     const { enabled } = await this.requestApi<Partial<KillSwitch>>("POST", KILL_SWITCH_PATH, {
       enabled: true,
-      reason: formatSwitchReason(halt),
+      reason: formatKillSwitchReason(halt),
     });
     if (enabled !== true) throw new Error("the kill switch is still off after it was set");
     this.runtime.log("info", "turned the app's kill switch on, because trading is halted");

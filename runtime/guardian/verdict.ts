@@ -10,7 +10,7 @@ export type Verdict = "pass" | "fail" | "inconclusive";
  * A rollback trigger. Fails if its value within `windowMs` exceeds `threshold`. Needs at least `minimumSamples` samples
  * with data.
  */
-export interface Trigger {
+export interface RollbackTriggerRule {
   windowMs: number;
   /** The value above which the trigger fails: an error ratio for probe samples, or a number for count samples. */
   threshold: number;
@@ -19,7 +19,7 @@ export interface Trigger {
 }
 
 /** One measurement attempt: a probe's success or failure, a count, or the reason why no data was obtained. */
-export type Sample = { readonly at: number } & (
+export type TriggerSample = { readonly at: number } & (
   { readonly error: boolean } | { readonly count: number } | { readonly missing: string }
 );
 
@@ -36,7 +36,7 @@ export interface TriggerResult {
 }
 
 /** Returns the samples within the window that ends at `now`. */
-export function samplesInWindow(samples: readonly Sample[], windowMs: number, now: number): Sample[] {
+export function samplesInWindow(samples: readonly TriggerSample[], windowMs: number, now: number): TriggerSample[] {
   return samples.filter((sample) => sample.at > now - windowMs && sample.at <= now);
 }
 
@@ -45,7 +45,11 @@ export function samplesInWindow(samples: readonly Sample[], windowMs: number, no
  * @param samples In chronological order.
  * @param now Milliseconds since the epoch.
  */
-export function evaluateTrigger(trigger: Trigger, samples: readonly Sample[], now: number): TriggerResult {
+export function evaluateTrigger(
+  trigger: RollbackTriggerRule,
+  samples: readonly TriggerSample[],
+  now: number,
+): TriggerResult {
   const inWindow = samplesInWindow(samples, trigger.windowMs, now);
   const answers = inWindow.filter((sample) => !("missing" in sample));
   const counts = { answered: answers.length, attempted: inWindow.length };
@@ -83,7 +87,7 @@ export function evaluateTrigger(trigger: Trigger, samples: readonly Sample[], no
  * Returns the error ratio of probe samples. For count samples, returns the newest count, because each one covers the
  * entire window.
  */
-function computeTriggerValue(answers: readonly Sample[]): number {
+function computeTriggerValue(answers: readonly TriggerSample[]): number {
   const newest = answers[answers.length - 1];
   if ("count" in newest) return newest.count;
   return answers.filter((sample) => "error" in sample && sample.error).length / answers.length;

@@ -1,18 +1,18 @@
 /** Performs the lease protocol's Consul requests. Each request results in exactly one protocol event. */
 import { NoUsableResponseError, type ConsulEndpoints } from "./consul-endpoints";
 import { tryParseJson, type HttpResponse } from "./http";
-import type { Effect, Event } from "./protocol";
+import type { ProtocolEffect, ProtocolEvent } from "./protocol";
 import type { LeaseSettings } from "./settings";
 import type { TokenFile } from "./token";
 import type { FailureLog } from "./failure-log";
 
 /** A protocol effect that is a request to Consul. */
-export type LeaseRequest = Exclude<Effect, { type: "start" | "signal" | "kill" | "exit" }>;
+export type LeaseRequest = Exclude<ProtocolEffect, { type: "start" | "signal" | "kill" | "exit" }>;
 
 type WithoutTime<E> = E extends unknown ? Omit<E, "at"> : never;
 
 /** An event of the lease protocol, before the lease loop adds its timestamp. */
-export type Outcome = WithoutTime<Event>;
+export type UntimedProtocolEvent = WithoutTime<ProtocolEvent>;
 
 export interface LeaseSnapshot {
   owner: string | null;
@@ -70,7 +70,7 @@ export class ConsulLeaseClient {
   }
 
   /** Performs a request, and returns the resulting event. Never rejects: an error becomes a failure event. */
-  async perform(effect: LeaseRequest): Promise<Outcome> {
+  async perform(effect: LeaseRequest): Promise<UntimedProtocolEvent> {
     try {
       const outcome = await this.execute(effect);
       this.failureLog.reportRecovery("consul");
@@ -98,7 +98,7 @@ export class ConsulLeaseClient {
    * Sends the Consul API calls for a request, and translates the response into an event.
    * @throws Error if the request's result is unknown
    */
-  private async execute(effect: LeaseRequest): Promise<Outcome> {
+  private async execute(effect: LeaseRequest): Promise<UntimedProtocolEvent> {
     const { owner, lease } = this.settings.keys;
     switch (effect.type) {
       case "observe":
@@ -163,7 +163,7 @@ export class ConsulLeaseClient {
    * authoritative, because it comes from a leader that a quorum confirmed. A renewal may be answered by a deposed
    * leader, and its 404 may come from a leader that has not yet applied its entire log.
    */
-  private async renew(session: string): Promise<Outcome> {
+  private async renew(session: string): Promise<UntimedProtocolEvent> {
     const sentAt = this.now();
     const { status, text } = await this.send(`/v1/session/renew/${session}`);
     if (status !== 200 && status !== 404) throw unexpectedResponseError("renewing the session", status, text);

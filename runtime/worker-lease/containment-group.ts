@@ -66,7 +66,7 @@ function killIgnoringErrors(pid: number) {
   }
 }
 
-export function groupContainment(log: Log): Containment {
+export function createProcessGroupContainment(log: Log): Containment {
   const ps = findSystemTool("ps") ?? "ps";
   /** The current worker. Cleared once all of its processes are confirmed dead. */
   let run: (SpawnedProcess & { mark: string }) | undefined;

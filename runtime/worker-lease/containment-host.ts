@@ -22,7 +22,7 @@ import {
   readPidNamespace,
   listProcesses,
   findProcfsProblem,
-  isStillAlive,
+  isSameProcessAlive,
   type ProcessInfo,
 } from "./containment-processes";
 import type { Log } from "./log";
@@ -46,7 +46,7 @@ const SHELL = "/bin/sh";
  */
 const GATE_SCRIPT = `read -r word && [ "$word" = ${GATE_OPEN_WORD} ] || exit ${EXIT_GATE_NOT_OPENED}; { "$@" </dev/null 2>&9 9>&-; } 9>&2 2>/dev/null; exit $?`;
 
-export function hostContainment(log: Log): Containment {
+export function createHostContainment(log: Log): Containment {
   let cachedProbe: { problem?: string; unshare?: readonly string[] } | undefined;
   let run: NamespacedWorker | undefined;
   const probe = () => (cachedProbe ??= probeHost());
@@ -214,7 +214,7 @@ class NamespacedWorker {
 
 /** Signals a process, unless it has exited and its PID may have been reused. */
 function signalIfAlive(target: ProcessInfo, name: NodeJS.Signals) {
-  if (!isStillAlive(target)) return;
+  if (!isSameProcessAlive(target)) return;
   try {
     process.kill(target.pid, name);
   } catch {

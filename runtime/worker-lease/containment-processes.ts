@@ -14,7 +14,7 @@ export interface ProcessInfo {
 }
 
 /** Parses the contents of /proc/<pid>/stat. */
-export function parseStat(stat: string): ProcessInfo {
+export function parseProcStat(stat: string): ProcessInfo {
   // A process name may contain spaces and parentheses, so it ends at the last closing parenthesis.
   const open = stat.indexOf("(");
   const close = stat.lastIndexOf(")");
@@ -32,7 +32,7 @@ export function parseStat(stat: string): ProcessInfo {
 /** Returns the process with this PID, or undefined if there is none. */
 export function readProcess(pid: number): ProcessInfo | undefined {
   try {
-    return parseStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
+    return parseProcStat(readFileSync(`/proc/${pid}/stat`, "utf8"));
   } catch {
     return undefined;
   }
@@ -49,7 +49,7 @@ export function isAlive({ state, threads }: ProcessInfo) {
 }
 
 /** Returns whether the same process is still alive. Compares start times, because PIDs are reused. */
-export function isStillAlive({ pid, startedAt }: ProcessInfo) {
+export function isSameProcessAlive({ pid, startedAt }: ProcessInfo) {
   const now = readProcess(pid);
   return now !== undefined && now.startedAt === startedAt && isAlive(now);
 }

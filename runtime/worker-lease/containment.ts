@@ -3,9 +3,9 @@
  * if they are detached, orphaned or forking continuously.
  */
 import type { Duplex } from "node:stream";
-import { containerContainment } from "./containment-container";
-import { groupContainment } from "./containment-group";
-import { hostContainment } from "./containment-host";
+import { createContainerContainment } from "./containment-container";
+import { createProcessGroupContainment } from "./containment-group";
+import { createHostContainment } from "./containment-host";
 import type { Log } from "./log";
 
 export interface StartedWorker {
@@ -38,5 +38,9 @@ export interface Containment {
  * "process-group" is for macOS, which has no namespaces
  */
 export function createContainment(kind: "container" | "host" | "process-group", { log }: { log: Log }): Containment {
-  return { container: containerContainment, host: hostContainment, "process-group": groupContainment }[kind](log);
+  return {
+    container: createContainerContainment,
+    host: createHostContainment,
+    "process-group": createProcessGroupContainment,
+  }[kind](log);
 }

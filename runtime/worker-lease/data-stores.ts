@@ -6,7 +6,7 @@
  * without a lease program.
  */
 import { connect } from "node:net";
-import type { Outcome, LeaseClient } from "./consul";
+import type { UntimedProtocolEvent, LeaseClient } from "./consul";
 import { sendRequest, tryParseJson } from "./http";
 import { describeError, type Log } from "./log";
 
@@ -89,7 +89,7 @@ export function withDataStoreChecks(
         heldLease = false;
         await Promise.race([closeRuns("this worker"), new Promise((resolve) => setTimeout(resolve, STORE_TIMEOUT_MS))]);
       }
-      const outcome: Outcome = await lease.perform(effect);
+      const outcome: UntimedProtocolEvent = await lease.perform(effect);
       if (outcome.type === "observed" && outcome.owner === owner && outcome.holder === null) {
         const why = await findStoreProblems();
         if (why)

@@ -5,7 +5,7 @@
  */
 import { fstatSync, readSync, writeSync } from "node:fs";
 import { parentPort, Worker } from "node:worker_threads";
-import { ARMED_MESSAGE, FENCE_VARIABLE, bunPreloadOption } from "./fence";
+import { FENCE_ARMED_MESSAGE, FENCE_ENV_VARIABLE, bunPreloadOption } from "./fence";
 
 /** glibc's library names; musl also accepts the first. Before glibc 2.34, the timer functions were in librt. */
 const [LIBC, LIBRT] = ["libc.so.6", "librt.so.1"];
@@ -42,7 +42,7 @@ interface BunFfi {
 /**
  * Starts the fence's thread from the worker's main thread, and resolves once the kill timer is set.
  * @param program path of the lease program's bundle
- * @param descriptor number of the deadline channel's file descriptor, from FENCE_VARIABLE
+ * @param descriptor number of the deadline channel's file descriptor, from FENCE_ENV_VARIABLE
  */
 export async function armFence(program: string, descriptor: string) {
   const fd = Number(descriptor);
@@ -50,7 +50,7 @@ export async function armFence(program: string, descriptor: string) {
   // children, which need no fence: the lease program kills them. If the worker itself lacks the socket, it is killed,
   // because its fence never reports that it is armed.
   if (!isSocket(fd)) return;
-  delete process.env[FENCE_VARIABLE];
+  delete process.env[FENCE_ENV_VARIABLE];
   const options = (process.env.BUN_OPTIONS ?? "").replace(bunPreloadOption(program), "").trim();
   if (options) process.env.BUN_OPTIONS = options;
   else delete process.env.BUN_OPTIONS;
@@ -120,8 +120,8 @@ export async function watchDeadlines(fd: number) {
       setTimer(Number(last));
       if (!armed) {
         armed = true;
-        writeSync(fd, `${ARMED_MESSAGE}\n`);
-        parentPort?.postMessage(ARMED_MESSAGE);
+        writeSync(fd, `${FENCE_ARMED_MESSAGE}\n`);
+        parentPort?.postMessage(FENCE_ARMED_MESSAGE);
       }
     }
     setTimeout(pollDeadlines, armed ? POLL_INTERVAL_MS : FIRST_POLL_INTERVAL_MS);

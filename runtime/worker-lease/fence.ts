@@ -13,11 +13,11 @@ import type { StartedWorker } from "./containment";
 import type { Log } from "./log";
 
 /** The worker's file descriptor for receiving deadlines: the first after stdin, stdout and stderr. */
-export const CHANNEL_FD = 3;
+export const DEADLINE_CHANNEL_FD = 3;
 /** Environment variable that makes the bundle run as the fence instead of as the lease program. */
-export const FENCE_VARIABLE = "WORKER_LEASE_FENCE";
+export const FENCE_ENV_VARIABLE = "WORKER_LEASE_FENCE";
 /** Sent by the worker's process once its kill timer is set. */
-export const ARMED_MESSAGE = "armed";
+export const FENCE_ARMED_MESSAGE = "armed";
 /** Time limit for arming the fence, after which the worker is killed. Bun normally needs less than 0.2 s. */
 const ARMING_TIMEOUT_MS = 30_000;
 /**
@@ -71,7 +71,7 @@ export class Fence {
     return {
       ...environment,
       BUN_OPTIONS: [environment.BUN_OPTIONS, bunPreloadOption(this.program)].filter(Boolean).join(" "),
-      [FENCE_VARIABLE]: String(CHANNEL_FD),
+      [FENCE_ENV_VARIABLE]: String(DEADLINE_CHANNEL_FD),
     };
   }
 
@@ -95,7 +95,7 @@ export class Fence {
     // Writes fail once the worker has exited. Ignore that, because `exited` reports the exit.
     channel.on("error", () => undefined);
     channel.on("data", (message: Buffer) => {
-      if (!isCurrentWorker() || !String(message).startsWith(ARMED_MESSAGE) || this.state === "armed") return;
+      if (!isCurrentWorker() || !String(message).startsWith(FENCE_ARMED_MESSAGE) || this.state === "armed") return;
       clearTimeout(this.timer);
       this.state = "armed";
       this.log("info", "fence-armed", "the kernel kills the worker at its deadline, if this program does not");

@@ -1,8 +1,15 @@
 /** Drives the protocol's state machine: passes it timestamped events, and performs the effects that it returns. */
-import type { LeaseClient, Outcome } from "./consul";
+import type { LeaseClient, UntimedProtocolEvent } from "./consul";
 import type { Containment, StartedWorker } from "./containment";
 import type { Fence } from "./fence";
-import { initialState, remainingMs, step, type State, type Effect, type Settings } from "./protocol";
+import {
+  initialState,
+  remainingMs,
+  step,
+  type ProtocolState,
+  type ProtocolEffect,
+  type ProtocolSettings,
+} from "./protocol";
 import { describeError, type Log } from "./log";
 import type { PublicAddressMonitor } from "./public-address";
 
@@ -26,7 +33,7 @@ export const EXIT_INTERNAL_ERROR = 70;
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 interface LeaseLoopOptions {
-  settings: Settings;
+  settings: ProtocolSettings;
   command: string[];
   environment: Record<string, string>;
   consul: LeaseClient;
@@ -39,7 +46,7 @@ interface LeaseLoopOptions {
 }
 
 export class LeaseLoop {
-  readonly settings: Settings;
+  readonly settings: ProtocolSettings;
   private readonly command: string[];
   private readonly environment: Record<string, string>;
   private readonly consul: LeaseClient;
@@ -49,7 +56,7 @@ export class LeaseLoop {
   readonly now: () => number;
   private readonly log: Log;
   private readonly exit: (code: number) => void;
-  state: State;
+  state: ProtocolState;
   private tickedAt: number;
   private timer: NodeJS.Timeout | undefined;
   child: StartedWorker | undefined;
@@ -58,7 +65,7 @@ export class LeaseLoop {
   private startFailed = false;
   /** Whether an internal error has stopped the loop. */
   private broken = false;
-  private readonly queue: Outcome[] = [];
+  private readonly queue: UntimedProtocolEvent[] = [];
   private busy = false;
   readonly counts = { renewed: 0, "renew-failed": 0, "renew-lost": 0, acquired: 0, start: 0, kill: 0 };
 
@@ -105,7 +112,7 @@ export class LeaseLoop {
   }
 
   /** Passes an event to the protocol, followed by a tick, so that effects that became due are performed immediately. */
-  dispatch(outcome: Outcome) {
+  dispatch(outcome: UntimedProtocolEvent) {
     if (this.broken) return;
     this.queue.push(outcome);
     if (this.busy) return;
@@ -122,7 +129,7 @@ export class LeaseLoop {
     }
   }
 
-  private advance(outcome: Outcome) {
+  private advance(outcome: UntimedProtocolEvent) {
     const before = this.state;
     const at = this.now();
     const { state, effects } = step(this.settings, before, { ...outcome, at });
@@ -142,7 +149,7 @@ export class LeaseLoop {
     return this.state.renewedAt + this.settings.timing.killAfterMs;
   }
 
-  private logPhase(before: State, at: number) {
+  private logPhase(before: ProtocolState, at: number) {
     const { phase, reason, session } = this.state;
     const remaining = remainingMs(this.settings, this.state, at);
     const urgent =
@@ -159,7 +166,7 @@ export class LeaseLoop {
     });
   }
 
-  private perform(effect: Effect) {
+  private perform(effect: ProtocolEffect) {
     switch (effect.type) {
       case "start":
         return this.start();

@@ -24,7 +24,7 @@ import { describeError, createJsonLog } from "./log";
 import { EXIT_INTERNAL_ERROR, LeaseLoop } from "./loop";
 import { NonBlockingWriter } from "./non-blocking-writer";
 import { EXIT_UNLISTED_ADDRESS, PublicAddressMonitor, withPublicAddressCheck } from "./public-address";
-import { childEnvironment, readSettings, SettingsError, EXIT_USAGE } from "./settings";
+import { buildWorkerEnvironment, readSettings, SettingsError, EXIT_USAGE } from "./settings";
 import { startStatusServer } from "./status-server";
 import { withDataStoreChecks } from "./data-stores";
 import { TokenFile } from "./token";
@@ -75,7 +75,7 @@ async function main(program: string) {
     now,
     holder: `${settings.owner} on ${settings.node} (${allocation ? `allocation ${allocation}` : `PID ${process.pid} of ${hostname()}`})`,
   });
-  const environment = childEnvironment(process.env);
+  const environment = buildWorkerEnvironment(process.env);
   const shutDown = (why: string) =>
     loop.dispatch({ type: "stop", signal: "SIGTERM", code: EXIT_UNLISTED_ADDRESS, why });
   const publicAddress = settings.egress && new PublicAddressMonitor(settings.egress, { now, log, shutDown });

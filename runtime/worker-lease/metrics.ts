@@ -2,11 +2,11 @@
 import { sendRequest } from "./http";
 import { describeError } from "./log";
 import type { LeaseLoop } from "./loop";
-import type { Phase } from "./protocol";
+import type { ProtocolPhase } from "./protocol";
 import type { FailureLog } from "./failure-log";
 
 const METRIC_PREFIX = "gvfx_worker_lease_";
-const PHASES: readonly Phase[] = [
+const PHASES: readonly ProtocolPhase[] = [
   "standby",
   "acquiring",
   "active",
@@ -23,7 +23,7 @@ const PHASES: readonly Phase[] = [
 export const WORKER_METRICS_TIMEOUT_MS = 1_000;
 
 export interface MetricsSnapshot {
-  phase: Phase;
+  phase: ProtocolPhase;
   running: boolean;
   remainingMs: number | null;
   /** Time since the last successful renewal was sent, or null without a lease. */

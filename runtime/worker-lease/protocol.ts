@@ -10,7 +10,7 @@
  */
 
 /** The protocol's durations, in milliseconds on a clock that counts suspends. */
-export interface Timing {
+export interface ProtocolTiming {
   /** Interval between renewals, and between polls of the lease in standby. */
   renewEveryMs: number;
   /** Time from sending the last successful renewal until the worker gets SIGTERM. */
@@ -22,15 +22,16 @@ export interface Timing {
 }
 
 /** The protocol's settings. This program may run the worker only while the owner key's value equals `owner`. */
-export interface Settings {
+export interface ProtocolSettings {
   readonly owner: string;
-  readonly timing: Timing;
+  readonly timing: ProtocolTiming;
 }
 
-export type Phase = "standby" | "acquiring" | "active" | "draining" | "killing" | "releasing" | "destroying" | "done";
+export type ProtocolPhase =
+  "standby" | "acquiring" | "active" | "draining" | "killing" | "releasing" | "destroying" | "done";
 
-export interface State {
-  phase: Phase;
+export interface ProtocolState {
+  phase: ProtocolPhase;
   /** Time at which the current phase began. */
   since: number;
   /** ID of the current Consul session. */
@@ -57,7 +58,7 @@ export interface State {
  * An input to the state machine at time `at`. A request's `…-failed` event means that there was no response, or an
  * inconclusive one. `why` is a reason for operators. The `code` of a `stop` is the program's exit code (default 0).
  */
-export type Event = { at: number } & (
+export type ProtocolEvent = { at: number } & (
   | { type: "tick" }
   | { type: "observed"; owner: string | null; ownerIndex: number; holder: string | null }
   | { type: "observe-failed"; why?: string }
@@ -78,7 +79,7 @@ export type Event = { at: number } & (
  * An action for the caller to perform. Each Consul request must result in exactly one event, which is a failure if it
  * times out. `kill` must result in `dead` once no worker process is alive.
  */
-export type Effect =
+export type ProtocolEffect =
   | { type: "observe" }
   | { type: "create-session" }
   | { type: "acquire"; session: string; ownerIndex: number }
@@ -96,7 +97,7 @@ export const EXIT_CANNOT_START = 126;
 /** Exit code of a process that was killed by SIGKILL. */
 const EXIT_SIGKILL = 137;
 
-export function initialState(at: number): State {
+export function initialState(at: number): ProtocolState {
   return {
     phase: "standby",
     since: at,
@@ -113,18 +114,22 @@ export function initialState(at: number): State {
 }
 
 /** Returns the time until the worker must be killed unless another renewal succeeds, or null without a session. */
-export function remainingMs({ timing }: Settings, state: State, at: number) {
+export function remainingMs({ timing }: ProtocolSettings, state: ProtocolState, at: number) {
   return state.session === null ? null : Math.max(0, state.renewedAt + timing.killAfterMs - at);
 }
 
 /** Applies one event to the state `before`, and returns the next state and the effects to perform. */
-export function step(settings: Settings, before: State, event: Event): { state: State; effects: Effect[] } {
+export function step(
+  settings: ProtocolSettings,
+  before: ProtocolState,
+  event: ProtocolEvent,
+): { state: ProtocolState; effects: ProtocolEffect[] } {
   const { timing } = settings;
   const { at } = event;
-  const effects: Effect[] = [];
+  const effects: ProtocolEffect[] = [];
   const state = { ...before };
 
-  const enterPhase = (phase: Phase, reason: string | null, ...entryEffects: Effect[]) => {
+  const enterPhase = (phase: ProtocolPhase, reason: string | null, ...entryEffects: ProtocolEffect[]) => {
     Object.assign(state, { phase, since: at, reason });
     effects.push(...entryEffects);
   };

@@ -1,7 +1,7 @@
 /** Validates the lease program's settings: each value, and the inequalities between the durations. */
 
 import { isIP } from "node:net";
-import type { Timing, LeaseSettings } from "./settings";
+import type { LeaseTimingSettings, LeaseSettings } from "./settings";
 
 export interface SettingCheck {
   expected: string;
@@ -160,7 +160,7 @@ const CHECKS: Readonly<Record<string, SettingCheck>> = {
  */
 export const KILL_MARGIN_MS = 1_000;
 
-const TIMING_INEQUALITIES: readonly { rule: string; why: string; holds: (timing: Timing) => boolean }[] = [
+const TIMING_INEQUALITIES: readonly { rule: string; why: string; holds: (timing: LeaseTimingSettings) => boolean }[] = [
   {
     rule: `killAfterMs + ${KILL_MARGIN_MS} <= ttlMs`,
     why: "Consul may expire the session after the TTL, and by then every worker process must be dead",
@@ -225,7 +225,7 @@ export function findSettingsErrors(given: unknown): string[] {
       errors.push(
         `timing breaks ${rule} (${rule
           .match(/[a-zA-Z]+Ms/g)
-          ?.map((name) => `${name} is ${timing[name as keyof Timing]}`)
+          ?.map((name) => `${name} is ${timing[name as keyof LeaseTimingSettings]}`)
           .join(", ")}): ${why}; change one of the two`,
       );
   }

@@ -2,7 +2,7 @@
  * Reads and validates the command line, the settings file and the environment at startup, reporting all errors at once.
  */
 import { readFileSync } from "node:fs";
-import type { Timing as ProtocolTiming } from "./protocol";
+import type { ProtocolTiming } from "./protocol";
 import { findSettingsErrors } from "./settings-checks";
 
 export interface LeaseSettings {
@@ -38,10 +38,10 @@ export interface LeaseSettings {
    * accepted.
    */
   egress?: { addresses: string[]; askedAt: string[] };
-  timing: Timing;
+  timing: LeaseTimingSettings;
 }
 
-export interface Timing extends ProtocolTiming {
+export interface LeaseTimingSettings extends ProtocolTiming {
   ttlMs: number;
   lockDelayMs: number;
   /** Time limit for one Consul request across all endpoints. A renewal takes two requests. */
@@ -98,7 +98,9 @@ export function readSettings(
 }
 
 /** Returns the worker's environment: this program's, without Consul tokens and WORKER_LEASE_* variables. */
-export function childEnvironment(environment: Readonly<Record<string, string | undefined>>): Record<string, string> {
+export function buildWorkerEnvironment(
+  environment: Readonly<Record<string, string | undefined>>,
+): Record<string, string> {
   return Object.fromEntries(
     Object.entries(environment).flatMap(([name, value]) =>
       value === undefined || /^(CONSUL_(HTTP_)?TOKEN|WORKER_LEASE_.*)$/.test(name) ? [] : [[name, value]],

@@ -7,7 +7,7 @@ import type { LeaseSettings } from "./settings";
 import type { FailureLog } from "./failure-log";
 import { VERSION } from "../version";
 
-export function stateResponse(
+export function buildStateResponse(
   { owner, node }: LeaseSettings,
   { settings, state, child, publicAddress, fence, now }: LeaseLoop,
 ) {
@@ -29,7 +29,7 @@ export function stateResponse(
   };
 }
 
-export function metricsSnapshot(
+export function buildMetricsSnapshot(
   { owner, node }: LeaseSettings,
   { settings, state, counts, publicAddress, fence, now }: LeaseLoop,
 ): MetricsSnapshot {
@@ -57,11 +57,11 @@ export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, fail
         const { ok, detail } = loop.health();
         return { status: ok ? 200 : 503, ...json({ status: ok ? "ok" : "ill", detail }) };
       },
-      "/state": async () => ({ status: 200, ...json(stateResponse(settings, loop)) }),
+      "/state": async () => ({ status: 200, ...json(buildStateResponse(settings, loop)) }),
       "/metrics": async () => ({
         status: 200,
         type: "text/plain; version=0.0.4",
-        text: await collectMetrics(() => metricsSnapshot(settings, loop), {
+        text: await collectMetrics(() => buildMetricsSnapshot(settings, loop), {
           childUrl: settings.childMetricsUrl,
           failureLog,
         }),

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { SOURCE_ROOT } from "../../environments/source-root";
 import { EXIT } from "../command/exit-codes";
-import { parseAdminKeyInstance } from "../systems/convex/admin-key";
+import { parseAdminKeyInstanceName } from "../systems/convex/admin-key";
 import { runConformanceChecks } from "../data/convex/conformance";
 import type { ConvexAccess } from "../systems/convex/access";
 
@@ -21,7 +21,7 @@ async function checkConvexConformance({
   readonly adminKey: string;
 }): Promise<number> {
   const key = adminKey.trim();
-  const name = parseAdminKeyInstance(key);
+  const name = parseAdminKeyInstanceName(key);
   if (name === undefined) throw new Error("--admin-key is invalid: it must start with the instance name and a |");
   const access: ConvexAccess = {
     side: "nomad",

@@ -9,7 +9,7 @@ import { renderJob, stableJson } from "../../constructs/nomad/render";
 import type { Environment } from "../../environments/schema";
 import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { imageLock } from "../../environments/files";
-import { createActionFactory } from "../systems/command-context";
+import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { declareExitCodes, EXIT } from "../command/exit-codes";
 import { collectFileReferences } from "./hcl/file-references";
@@ -32,7 +32,7 @@ export function renderCommand(environment: () => Environment, io: CommandIo = {}
     .option("--out <folder>", `output folder (default: "${JOB_FOLDER}")`)
     .option("--hcl", `also write <job>.nomad.hcl; except for production, by default to ${JOB_FOLDER}.<environment>`)
     .action(
-      createActionFactory(
+      createCommandActionFactory(
         environment,
         io,
       )(({ env, write, say }, { out: chosen, hcl }: { readonly out?: string; readonly hcl?: boolean }) => {

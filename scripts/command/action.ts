@@ -4,7 +4,7 @@ import { formatError } from "../../environments/errors";
 import { ExitError, Interrupted, UserError } from "./errors";
 import { EXIT, readExitCodes } from "./exit-codes";
 import { withInterruptSignal } from "./interrupt";
-import type { ResolvedIo } from "./io";
+import type { ResolvedCommandIo } from "./io";
 
 /** A handler's result: the command's exit code. @default EXIT.ok */
 export type HandlerResult = number | undefined | void | Promise<number | undefined | void>;
@@ -28,7 +28,7 @@ export interface ActionOptions<Context> {
  * Runs a command's handler, and sets the process's exit code from its result.
  * @throws ExitError if the handler throws
  */
-export async function runAction<Context extends ResolvedIo>(
+export async function runAction<Context extends ResolvedCommandIo>(
   command: Command,
   createContext: (signal: AbortSignal) => Context,
   handler: (context: Context) => HandlerResult,

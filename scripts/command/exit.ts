@@ -1,12 +1,12 @@
 /** Ends the process with the right message and exit code. */
 import { formatError } from "../../environments/errors";
 import { ExitError, Interrupted } from "./errors";
-import { wrapSentences, writeStderr } from "./output";
+import { splitLongLinesBySentence, writeStderr } from "./output";
 import { EXIT } from "./exit-codes";
 
 /** Prints a fatal error and sets the exit code. Omits the stack trace, which would bury the fix in the message. */
 export function exitWithError(error: unknown, logError: (text: string) => void = writeStderr): void {
-  logError(wrapSentences(formatError(error)));
+  logError(splitLongLinesBySentence(formatError(error)));
   process.exitCode =
     error instanceof ExitError ? error.status : error instanceof Interrupted ? EXIT.interrupted : EXIT.failed;
 }

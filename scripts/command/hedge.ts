@@ -6,7 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
  * so the attempts must be safe to overlap.
  * @throws AggregateError with the error of each attempt, in order
  */
-export function hedge<T>(attempts: readonly ((signal: AbortSignal) => Promise<T>)[], delayMs: number): Promise<T> {
+export function runHedgedAttempts<T>(
+  attempts: readonly ((signal: AbortSignal) => Promise<T>)[],
+  delayMs: number,
+): Promise<T> {
   const succeeded = new AbortController();
   const { signal } = succeeded;
   let turn: Promise<unknown> = Promise.resolve();

@@ -6,13 +6,13 @@ import { DEFAULT_ENVIRONMENT, environmentSelector } from "../../environments/loa
 import { IN_CHECKOUT, SOURCE_ROOT } from "../../environments/source-root";
 
 /** The command that runs gvfx here, without the GVFX_ENV prefix. */
-export const GVFX = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
+export const GVFX_BASE_COMMAND = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
 
 /**
  * Returns the `GVFX_ENV=… ` prefix that selects the named environment for gvfx or cdktf, or "" for the default
  * environment.
  */
-export function environmentPrefix(name: string): string {
+export function gvfxEnvPrefix(name: string): string {
   const selector = environmentSelector(name);
   if (selector === DEFAULT_ENVIRONMENT) return "";
   return `GVFX_ENV=${/^[\w./@:+-]+$/.test(selector) ? selector : quoted(selector)} `;
@@ -20,7 +20,7 @@ export function environmentPrefix(name: string): string {
 
 /** Returns the command that runs gvfx for the named environment, for example "GVFX_ENV=staging npm run gvfx --". */
 export function gvfxInvocation(name: string): string {
-  return environmentPrefix(name) + GVFX;
+  return gvfxEnvPrefix(name) + GVFX_BASE_COMMAND;
 }
 
 /**

@@ -1,16 +1,16 @@
 /** The input and output of a command. */
 import { readText } from "../../contracts/text-file";
 import { formatJson } from "./json";
-import { wrapSentences, writeStderr, writeStdout } from "./output";
-import { silentProgress, terminalProgress, type Progress } from "./progress";
+import { splitLongLinesBySentence, writeStderr, writeStdout } from "./output";
+import { silentProgress, createTerminalProgress, type Progress } from "./progress";
 
 /** Environment variables. */
-export type Variables = Readonly<Record<string, string | undefined>>;
+export type ProcessEnvVariables = Readonly<Record<string, string | undefined>>;
 
 /** A command's inputs and outputs, which tests can replace. */
 export interface CommandIo {
   /** Environment variables. @default process.env */
-  readonly variables?: Variables;
+  readonly variables?: ProcessEnvVariables;
   /** Writes the command's result. @default standard output */
   readonly write?: (text: string) => void;
   /** Writes errors, warnings and progress messages. @default standard error */
@@ -21,7 +21,7 @@ export interface CommandIo {
   readonly now?: () => Date;
 }
 
-export interface ResolvedIo extends Required<CommandIo> {
+export interface ResolvedCommandIo extends Required<CommandIo> {
   readonly json: boolean;
   /** Logs a line of progress, except with --json. */
   readonly say: (line: string) => void;
@@ -29,9 +29,9 @@ export interface ResolvedIo extends Required<CommandIo> {
   readonly printResult: (document: unknown, text: string | (() => string)) => void;
 }
 
-export function resolveIo(io: CommandIo, json: boolean): ResolvedIo {
+export function resolveIo(io: CommandIo, json: boolean): ResolvedCommandIo {
   const { variables = process.env, write = writeStdout, readFile = readText, now = () => new Date() } = io;
-  const logError = (text: string): void => (io.logError ?? writeStderr)(wrapSentences(text));
+  const logError = (text: string): void => (io.logError ?? writeStderr)(splitLongLinesBySentence(text));
   return {
     variables,
     readFile,
@@ -39,7 +39,7 @@ export function resolveIo(io: CommandIo, json: boolean): ResolvedIo {
     logError,
     now,
     json,
-    progress: io.progress ?? (json ? silentProgress : terminalProgress(process.stderr)),
+    progress: io.progress ?? (json ? silentProgress : createTerminalProgress(process.stderr)),
     say: json ? () => undefined : logError,
     printResult: (document, text) => write(json ? formatJson(document) : typeof text === "string" ? text : text()),
   };

@@ -9,18 +9,18 @@ import { gvfxInvocation } from "./invocation";
 const JSON_DOCUMENT = /^(\{["\n}]|\[["{\n\]])/;
 
 export function writeStdout(text: string): void {
-  process.stdout.write(`${JSON_DOCUMENT.test(text) ? text : expandCommands(text)}\n`);
+  process.stdout.write(`${JSON_DOCUMENT.test(text) ? text : expandGvfxCommands(text)}\n`);
 }
 
 export function writeStderr(text: string): void {
-  process.stderr.write(`${expandCommands(text)}\n`);
+  process.stderr.write(`${expandGvfxCommands(text)}\n`);
 }
 
 /**
  * Expands `gvfx` to the full invocation after a colon, a parenthesis or a backtick. Elsewhere, "gvfx" is only the
  * program's name.
  */
-export function expandCommands(text: string): string {
+export function expandGvfxCommands(text: string): string {
   return text.replace(/(?<=[:(`] ?)gvfx (?=[a-z])/g, `${gvfxInvocation(process.env.GVFX_ENV || DEFAULT_ENVIRONMENT)} `);
 }
 
@@ -31,7 +31,7 @@ const MAX_LINE_LENGTH = 100;
  * Splits the long lines of an error message into one sentence per line, so that the fix, usually the last sentence,
  * stands out.
  */
-export function wrapSentences(text: string): string {
+export function splitLongLinesBySentence(text: string): string {
   return text
     .split("\n")
     .map((line) => {

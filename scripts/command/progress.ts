@@ -54,7 +54,7 @@ const CLEAR_LINE = "\r\u001b[2K";
  * Writes one line for each finished step. On a terminal, one live line shows all running steps.
  * @param clock returns a monotonic time in milliseconds
  */
-export function terminalProgress(stream: ProgressStream, clock: () => number = Date.now): Progress {
+export function createTerminalProgress(stream: ProgressStream, clock: () => number = Date.now): Progress {
   const terminal = stream.isTTY === true;
   const running = new Set<RunningStep>();
   let lastDrawn = -Infinity;

@@ -1,7 +1,7 @@
 /** Holds a claim (the lock that excludes conflicting procedures) while Terraform applies a stack. */
 import { claimForDeploy, openStoredClaims, type ClaimContext } from "../procedure/open-claims";
 import { blocksDeploy, type HeldClaim } from "../procedure/claims";
-import { needsDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
+import { restartCausesDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
 
@@ -24,7 +24,7 @@ export function createClaimedApplyRunner(task: ClaimContext): ClaimedApplyRunner
           "the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile",
         ),
       );
-      return apply(claim ? trackDowntime(claim) : () => undefined);
+      return apply(claim ? createDowntimeTracker(claim) : () => undefined);
     });
 }
 
@@ -32,12 +32,12 @@ export function createClaimedApplyRunner(task: ClaimContext): ClaimedApplyRunner
  * Returns a handler for Terraform's output lines that marks the deploy's claim as a downtime while the worker or a
  * data-plane job is being replaced. The rest of the rollout, which can take much longer, is not marked.
  */
-export function trackDowntime(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
+export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
   const restarting = new Set<string>();
   return (line) => {
     const [, job = "", event] =
       /^nomad_job\.(\S+): (Modifying|Destroying|Modifications complete|Creation complete)/.exec(line) ?? [];
-    if (!needsDowntime(job)) return;
+    if (!restartCausesDowntime(job)) return;
     if (!event.endsWith("complete")) {
       restarting.add(job);
       void held.beginDowntime(`deploy ${job}`, RESTART_DOWNTIME);

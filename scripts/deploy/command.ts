@@ -7,9 +7,9 @@ import { Command } from "commander";
 import { STACK_IDS } from "../../contracts/stacks";
 import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
-import { createActionFactory } from "../systems/command-context";
+import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import { GVFX, gvfxInvocation } from "../command/invocation";
+import { GVFX_BASE_COMMAND, gvfxInvocation } from "../command/invocation";
 import { EXIT, declareExitCodes } from "../command/exit-codes";
 import { promptLine } from "../command/terminal";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
@@ -19,13 +19,13 @@ import { SecretValueSource, type ValueSourceDependencies } from "../keys/secrets
 import { readSecretInput } from "../keys/secrets/init";
 import { connect } from "../systems/connect";
 import type { Connection } from "../systems/connection";
-import { approveNodeLogins } from "../systems/machines";
+import { approveNodeSshLogins } from "../systems/machines";
 import { openRegistry } from "../systems/registry-access";
 import { SshFailure } from "../systems/ssh";
 import { refuseVaultConflicts } from "../systems/vault-ownership";
 import { reviewAdoption } from "./adopt/review";
-import { needsFirstDeploy, runFirstDeploy, type CheckHealth, type FirstDeployOptions } from "./first/procedure";
-import { permitFirstBoot, createFirstBootClients, type FirstBootClients } from "./first/volumes";
+import { needsFirstDeploy, runFirstDeploy, type PlatformHealthCheck, type FirstDeployOptions } from "./first/procedure";
+import { permitVolumeInitialization, createFirstBootClients, type FirstBootClients } from "./first/volumes";
 import { refuseDuringRestore, createClaimedApplyRunner } from "./claim";
 import { describeMissingSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
@@ -38,7 +38,7 @@ export interface DeployDependencies
     Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets" | "reviewFoundation">>,
     Partial<Pick<FirstDeployOptions, "connect" | "openRegistry" | "volumes">> {
   /** Checks the platform's health. The command registry injects it, because deploy/ may not import health/. */
-  readonly checkHealth: CheckHealth;
+  readonly checkHealth: PlatformHealthCheck;
   /**
    * Prompts the operator. Set it to undefined to disable prompts.
    * @default a terminal prompt if standard input is a TTY
@@ -77,7 +77,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
     )
     .addHelpText("after", HELP)
     .action(
-      createActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } })(
+      createCommandActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } })(
         async (
           { env, connection, variables, readFile, write, logError, signal },
           names: readonly string[],
@@ -87,7 +87,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
           await refuseDuringRestore(connection, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(
-              `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX} deploy <stack> --plan ${reviewed}`,
+              `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX_BASE_COMMAND} deploy <stack> --plan ${reviewed}`,
             );
           if (dotenv !== undefined && names.length > 0)
             throw new Error(
@@ -138,7 +138,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
 
 async function reviewFoundation(connection: Connection, signal: AbortSignal): Promise<string | undefined> {
   await refuseVaultConflicts(connection);
-  await approveNodeLogins(connection.env, connection.variables, signal);
+  await approveNodeSshLogins(connection.env, connection.variables, signal);
   return reviewAdoption(connection, signal).catch((error: unknown) => {
     // Tolerate an SSH failure once foundation has been fully deployed, which the CA file proves, so that a CI pipeline
     // without SSH access can deploy.
@@ -158,7 +158,7 @@ async function tryPermitFirstBoot(
   write: (text: string) => void,
 ): Promise<void> {
   try {
-    write(await permitFirstBoot(env, volumes));
+    write(await permitVolumeInitialization(env, volumes));
   } catch (error) {
     if (error instanceof ProblemError && error.id === "volume-lost") throw error;
     write(`no first boot was permitted, so an empty volume will be refused: ${errorMessage(error)}`);

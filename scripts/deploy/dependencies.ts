@@ -2,7 +2,7 @@
 import type { Environment } from "../../environments/schema";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
-import { planFile, withPlanFolder } from "./diff/planner";
+import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 
 export interface DependencyCheckResult {
@@ -22,8 +22,8 @@ export async function checkStackDependencies(
   terraform: Pick<Terraform, "deployed" | "plan">,
 ): Promise<DependencyCheckResult> {
   if (before.length === 0) return { refused: [], notes: [] };
-  const results = await withPlanFolder(env, (folder) =>
-    Promise.all(before.map((stack) => checkPrerequisiteStack(stack, planFile(folder, stack), terraform))),
+  const results = await withTemporaryPlanFolder(env, (folder) =>
+    Promise.all(before.map((stack) => checkPrerequisiteStack(stack, planFilePath(folder, stack), terraform))),
   );
   return { refused: results.flatMap(({ refused }) => refused), notes: results.flatMap(({ notes }) => notes) };
 }

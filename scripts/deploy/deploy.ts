@@ -1,7 +1,7 @@
 /** Deploys one stack by applying exactly one saved plan. Used by `gvfx deploy`, the lab and the pipeline. */
 import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
-import { planFile, withPlanFolder } from "./diff/planner";
+import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
 import { connectAsDeployer } from "../systems/terraform/nomad";
 import type { AnyStackId, Terraform } from "../systems/terraform/terraform";
 import type { ClaimedApplyRunner } from "./claim";
@@ -36,8 +36,8 @@ export async function deployStack(env: Environment, stack: AnyStackId, options: 
   const { terraform, reviewed } = options;
   if (reviewed !== undefined)
     return confirmAndApply(env, stack, await terraform.show(stack, reviewed), reviewed, options);
-  return withPlanFolder(env, async (folder) => {
-    const file = planFile(folder, stack);
+  return withTemporaryPlanFolder(env, async (folder) => {
+    const file = planFilePath(folder, stack);
     const plan = await terraform.plan(stack, file);
     return plan === undefined ? "unchanged" : confirmAndApply(env, stack, plan, file, options);
   });

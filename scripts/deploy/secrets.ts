@@ -2,7 +2,12 @@
  * Finds jobs whose secrets are missing from the secret store. Their deployment would otherwise wait for minutes and
  * then fail.
  */
-import { missingSecretsByJob, readSecretPaths, computeSecretsState, type PathReadResult } from "../keys/secrets/state";
+import {
+  missingSecretsByJob,
+  readSecretPaths,
+  computeSecretsState,
+  type SecretPathReadResult,
+} from "../keys/secrets/state";
 import type { Connection } from "../systems/connection";
 import { MissingCredential } from "../systems/credentials";
 
@@ -25,7 +30,7 @@ export async function describeMissingSecrets(connection: Connection, jobs: reado
  */
 async function readPathsIfCredentialed(
   connection: Connection,
-): Promise<ReadonlyMap<string, PathReadResult> | undefined> {
+): Promise<ReadonlyMap<string, SecretPathReadResult> | undefined> {
   try {
     return await readSecretPaths(connection.secrets("read secrets"));
   } catch (error) {

@@ -8,10 +8,10 @@ import { describePlan } from "./diff/describe";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan } from "./diff/plan";
 import { constructPathsByAddress } from "./diff/planner";
-import { listDestructiveChanges, formatDiffText, type StackOutcome } from "./diff/report";
+import { listDestructiveChanges, formatDiffText, type StackPlanOutcome } from "./diff/report";
 import { requireExistingState } from "../systems/terraform/former-states";
 import { gvfxInvocation } from "../command/invocation";
-import { isDisposable } from "../systems/connect";
+import { isDisposableEnvironment } from "../systems/connect";
 import { RunFailed } from "../systems/run";
 import { joinWithAnd } from "./preview/shared-text";
 import { secretStoreName } from "../systems/secret-store";
@@ -60,7 +60,7 @@ export async function deployStacks(
     if (options.signal.aborted) return false;
     const { made, first } = await prepareStackDeploy(env, stack, options);
     if (!(await planAndApply(env, stack, made, ids, options))) return false;
-    if (!first || isDisposable(env)) continue;
+    if (!first || isDisposableEnvironment(env)) continue;
     steps.push(...stepsAfterFirstDeploy(env, stack));
     // Stop after foundation's first deploy: the later stacks need secrets that do not exist yet.
     if (stack === "foundation") break;
@@ -122,10 +122,10 @@ async function planAndApply(
     );
 
   const paths = constructPathsByAddress(made.stacks[stack]);
-  const formatOutcome = (outcome: StackOutcome): string =>
+  const formatOutcome = (outcome: StackPlanOutcome): string =>
     formatDiffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
   const confirm = async (plan: unknown): Promise<boolean> => {
-    const outcome: StackOutcome = { outcome: "planned", ...describePlan(readPlan(stack, plan), paths) };
+    const outcome: StackPlanOutcome = { outcome: "planned", ...describePlan(readPlan(stack, plan), paths) };
     write(formatOutcome(outcome));
     const lacked = await lackedSecrets(env, listPlannedJobs(stack, plan));
     if (lacked.length > 0)

@@ -1,12 +1,12 @@
 /** Dependencies of the operator actions that a drill performs. */
 import type { Duration } from "../../contracts/units";
-import type { Engine } from "../systems/docker";
+import type { DockerClient } from "../systems/docker";
 import type { Terraform } from "../systems/terraform/terraform";
 import type { WorkerJobs } from "./worker-jobs";
 
 export interface OperatorActionDependencies {
   readonly jobs: WorkerJobs;
-  readonly engine: Engine;
+  readonly engine: DockerClient;
   readonly terraform: Pick<Terraform, "apply">;
   readonly workerNode: () => string;
   /** Nomad's data directory on a node. */

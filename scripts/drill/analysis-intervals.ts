@@ -9,18 +9,18 @@ export interface Interval {
 }
 
 /** An interval in which one worker instance ran or was connected. */
-export interface InstanceInterval extends Interval {
+export interface WorkerInstanceInterval extends Interval {
   readonly instance: string;
 }
 
 /** An interval in which more than one worker instance ran. */
-export interface Overlap extends Interval {
+export interface WorkerOverlap extends Interval {
   /** Names of the overlapping instances, sorted. */
   readonly instances: readonly string[];
 }
 
 /** Returns the intervals in which two or more instances ran, in order, with adjacent ones merged. */
-export function findOverlaps(times: readonly InstanceInterval[]): Overlap[] {
+export function findOverlaps(times: readonly WorkerInstanceInterval[]): WorkerOverlap[] {
   const edges = times
     .flatMap(({ instance, from, to }) =>
       to > from
@@ -86,6 +86,6 @@ export function intervalLength({ from, to }: Interval): number {
   return to - from;
 }
 
-export function totalLength(intervals: readonly Interval[]): number {
+export function totalIntervalLength(intervals: readonly Interval[]): number {
   return intervals.reduce((sum, interval) => sum + intervalLength(interval), 0);
 }

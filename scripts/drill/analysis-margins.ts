@@ -2,14 +2,14 @@
 import { HEARTBEAT_TTL_SPREAD, NOMAD_ELECTION, SESSION_TTL_MULTIPLE } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import {
-  BOUND_IDS,
-  FROZEN_AFTER_MS,
-  TICK_MS,
-  type BoundId,
-  type CaseRun,
+  TIMING_GUARANTEE_IDS,
+  WORKER_FROZEN_AFTER_MS,
+  HEARTBEAT_TICK_MS,
+  type TimingGuaranteeId,
+  type DrillCaseRun,
   type DrillReport,
   type LeasePhase,
-  type RunningInterval,
+  type WorkerRunningInterval,
 } from "./result";
 
 /**
@@ -18,7 +18,7 @@ import {
  * `take-over`: from the last renewal until another worker held the lease.
  * `detection`: from the loss of a node until the replacement worker was in standby.
  */
-export type MarginId = BoundId | "dead-after" | "take-over" | "detection" | "detection-leader";
+export type TimingMarginId = TimingGuaranteeId | "dead-after" | "take-over" | "detection" | "detection-leader";
 
 export interface TimingMargin {
   /** The longest measured time, in milliseconds. */
@@ -32,14 +32,14 @@ export interface TimingMargin {
  * Returns each measured worst-case time with its limit, by margin id. Margins without a sample in the report are
  * omitted.
  */
-export function computeMargins(report: DrillReport): Partial<Record<MarginId, TimingMargin>> {
+export function computeTimingMargins(report: DrillReport): Partial<Record<TimingMarginId, TimingMargin>> {
   const runs = report.runs.filter(({ error }) => error === null);
   const value = (name: string): number => parseDurationMs(report.settings.values[name]);
   const expiryMs = SESSION_TTL_MULTIPLE * value("lease.ttl");
   const lost = runs.filter(({ expectations }) => expectations.some(({ bound }) => bound?.id === "node-lost"));
-  const ofLeader = (run: CaseRun): boolean => run.caseId.includes("leader");
-  const all: [MarginId, number, readonly number[]][] = [
-    ...BOUND_IDS.map((id): [MarginId, number, readonly number[]] => {
+  const ofLeader = (run: DrillCaseRun): boolean => run.caseId.includes("leader");
+  const all: [TimingMarginId, number, readonly number[]][] = [
+    ...TIMING_GUARANTEE_IDS.map((id): [TimingMarginId, number, readonly number[]] => {
       const found = runs.flatMap(({ expectations }) =>
         expectations.flatMap(({ bound }) => (bound?.id === id ? [bound] : [])),
       );
@@ -97,15 +97,15 @@ function lastRenewalTime({ at, reason }: LeasePhase): number | undefined {
  * Returns, for each time a lease wrapper gave up its lease, the milliseconds from the last renewal until all its
  * processes were dead. Frozen wrappers are excluded, because their workers were not running either.
  */
-export function measureShutdownTimes({ phases, stretches }: CaseRun): number[] {
+export function measureShutdownTimes({ phases, stretches }: DrillCaseRun): number[] {
   return groupPhasesByAllocation(phases).flatMap((own) =>
     own.flatMap((phase, index) => {
       const renewed = lastRenewalTime(phase);
       if (renewed === undefined || (index > 0 && lastRenewalTime(own[index - 1]) !== undefined)) return [];
       const ran = findLeasedIntervalAt(stretches, phase.node, renewed);
-      if (!ran || ran.to < phase.at - FROZEN_AFTER_MS) return [];
+      if (!ran || ran.to < phase.at - WORKER_FROZEN_AFTER_MS) return [];
       const dead = own.slice(index).find((later) => later.phase === "releasing");
-      return [Math.max(dead?.at ?? 0, ran.to + (dead ? 0 : TICK_MS)) - renewed];
+      return [Math.max(dead?.at ?? 0, ran.to + (dead ? 0 : HEARTBEAT_TICK_MS)) - renewed];
     }),
   );
 }
@@ -117,7 +117,7 @@ export function measureShutdownTimes({ phases, stretches }: CaseRun): number[] {
  * @param expiryMs time after which Consul expires a session; a successor that entered standby later than that is not
  * sampled
  */
-export function measureTakeoverTimes({ phases, stretches }: CaseRun, expiryMs: number): number[] {
+export function measureTakeoverTimes({ phases, stretches }: DrillCaseRun, expiryMs: number): number[] {
   const inOrder = phases.toSorted((a, b) => a.at - b.at);
   return inOrder.flatMap((taken) => {
     // Identify the previous lease holder by its heartbeat ticks, because a killed node's log is lost.
@@ -142,7 +142,7 @@ export function measureTakeoverTimes({ phases, stretches }: CaseRun, expiryMs: n
  * Returns the milliseconds from the first fault until a new lease wrapper entered standby, as a list of at most one
  * sample.
  */
-export function measureReplacementTimes({ phases, events }: CaseRun): number[] {
+export function measureReplacementTimes({ phases, events }: DrillCaseRun): number[] {
   const fault = Math.min(...events.filter(({ kind }) => kind === "fault").map(({ at }) => at));
   const first = phases.filter(({ at, reason }) => at > fault && reason === "starting").map(({ at }) => at);
   return first.length > 0 ? [Math.min(...first) - fault] : [];
@@ -156,10 +156,10 @@ function groupPhasesByAllocation(phases: readonly LeasePhase[]): LeasePhase[][] 
 
 /** Returns the interval in which a leased worker was running on the given node at the given time. */
 function findLeasedIntervalAt(
-  stretches: readonly RunningInterval[],
+  stretches: readonly WorkerRunningInterval[],
   node: string,
   at: number,
-): RunningInterval | undefined {
+): WorkerRunningInterval | undefined {
   return stretches.find(
     (stretch) => stretch.policy === "lease" && stretch.node === node && stretch.from <= at && stretch.to >= at,
   );

@@ -2,12 +2,12 @@
 import { groupBy } from "../command/collections";
 import {
   hasRunPassed,
-  POLICIES,
-  type CaseRun,
+  WORKER_JOB_POLICIES,
+  type DrillCaseRun,
   type DrillReport,
   type DuplicateCounts,
-  type Policy,
-  type PolicyMeasures,
+  type WorkerJobPolicy,
+  type WorkerUptimeMeasurements,
 } from "./result";
 
 /** The worst and the median value of a measurement across repetitions. */
@@ -16,7 +16,7 @@ export interface WorstAndMedian {
   readonly median: number;
 }
 
-export interface PolicySummary {
+export interface WorkerPolicySummary {
   readonly overlapMs: WorstAndMedian;
   readonly overlapAtMostMs: WorstAndMedian;
   readonly connectionOverlapMs: WorstAndMedian;
@@ -43,7 +43,7 @@ export interface CaseSummary {
   readonly passed: number;
   readonly expectations: { readonly held: number; readonly of: number };
   /** Summary of each worker policy (leased and plain); null if no repetition produced measurements. */
-  readonly policies: Readonly<Record<Policy, PolicySummary>> | null;
+  readonly policies: Readonly<Record<WorkerJobPolicy, WorkerPolicySummary>> | null;
   /** Numbers of duplicate orders, ingestion runs and rows, summed over the repetitions. */
   readonly duplicates: DuplicateCounts;
   /** Recovery time; null if any repetition did not recover in time. */
@@ -55,7 +55,7 @@ export function summarizeCases({ runs }: Pick<DrillReport, "runs">): CaseSummary
   return [...groupBy(runs, ({ caseId }) => caseId).values()].map(summarizeCase);
 }
 
-function summarizeCase(runs: readonly CaseRun[]): CaseSummary {
+function summarizeCase(runs: readonly DrillCaseRun[]): CaseSummary {
   const [{ caseId, title, group }] = runs;
   const measured = runs.filter(({ error }) => error === null);
   const expectations = measured.flatMap((run) => run.expectations);
@@ -85,8 +85,8 @@ function summarizeCase(runs: readonly CaseRun[]): CaseSummary {
   };
 }
 
-function policySummary(all: readonly PolicyMeasures[]): PolicySummary {
-  const of = (value: (measures: PolicyMeasures) => number): WorstAndMedian => worstAndMedian(all.map(value));
+function policySummary(all: readonly WorkerUptimeMeasurements[]): WorkerPolicySummary {
+  const of = (value: (measures: WorkerUptimeMeasurements) => number): WorstAndMedian => worstAndMedian(all.map(value));
   return {
     overlapMs: of(({ overlapMs }) => overlapMs),
     overlapAtMostMs: of(({ overlapAtMostMs }) => overlapAtMostMs),
@@ -98,8 +98,8 @@ function policySummary(all: readonly PolicyMeasures[]): PolicySummary {
   };
 }
 
-function mapPolicies<T>(of: (policy: Policy) => T): Record<Policy, T> {
-  return Object.fromEntries(POLICIES.map((policy) => [policy, of(policy)])) as Record<Policy, T>;
+function mapPolicies<T>(of: (policy: WorkerJobPolicy) => T): Record<WorkerJobPolicy, T> {
+  return Object.fromEntries(WORKER_JOB_POLICIES.map((policy) => [policy, of(policy)])) as Record<WorkerJobPolicy, T>;
 }
 
 function worstAndMedianOrNull(values: readonly (number | null)[]): WorstAndMedian | null {
@@ -119,11 +119,11 @@ export function worstAndMedian(values: readonly number[]): WorstAndMedian {
  * `held`: every requested repetition met its expectations.
  * `incomplete`: no run failed, but some were aborted or have not run.
  */
-export type Verdict = "held" | "failed" | "incomplete";
+export type DrillVerdict = "held" | "failed" | "incomplete";
 
 type VerdictInput = Pick<DrillReport, "runs" | "notRun" | "settings">;
 
-export function drillVerdict(report: VerdictInput): Verdict {
+export function computeDrillVerdict(report: VerdictInput): DrillVerdict {
   const { runs, notRun } = report;
   if (runs.some((run) => run.error === null && !hasRunPassed(run))) return "failed";
   return runs.length > 0 && notRun.length === 0 && countMissingRuns(report) === 0 && runs.every(hasRunPassed)

@@ -3,9 +3,9 @@
  * <wall ms> <instance>`.
  */
 import { groupBy } from "../command/collections";
-import { FROZEN_AFTER_MS, type Policy, type RunningInterval } from "./result";
+import { WORKER_FROZEN_AFTER_MS, type WorkerJobPolicy, type WorkerRunningInterval } from "./result";
 
-export interface Tick {
+export interface WorkerHeartbeatTick {
   readonly seq: number;
   /** Milliseconds of CLOCK_MONOTONIC. */
   readonly at: number;
@@ -14,16 +14,16 @@ export interface Tick {
   readonly instance: string;
 }
 
-export interface ParsedTicks {
-  readonly ticks: readonly Tick[];
+export interface ParsedHeartbeatTicks {
+  readonly ticks: readonly WorkerHeartbeatTick[];
   /** Lines that are not valid ticks. The only expected one is the last line of a worker that was killed mid-write. */
   readonly unreadable: readonly string[];
 }
 
 const TICK_LINE_PATTERN = /^(\d+) (\d+(?:\.\d+)?) (\d+(?:\.\d+)?) (\S+)$/;
 
-export function parseTicks(text: string): ParsedTicks {
-  const ticks: Tick[] = [];
+export function parseHeartbeatTicks(text: string): ParsedHeartbeatTicks {
+  const ticks: WorkerHeartbeatTick[] = [];
   const unreadable: string[] = [];
   // Text after the last newline is a truncated line, which could parse as a valid tick with wrong values.
   const lines = text.split("\n");
@@ -43,12 +43,12 @@ export function parseTicks(text: string): ParsedTicks {
  * @param frozenAfterMs a longer pause between two ticks ends an interval
  */
 export function groupTicksIntoIntervals(
-  policy: Policy,
+  policy: WorkerJobPolicy,
   node: string,
-  ticks: readonly Tick[],
-  frozenAfterMs = FROZEN_AFTER_MS,
-): RunningInterval[] {
-  const stretches: RunningInterval[] = [];
+  ticks: readonly WorkerHeartbeatTick[],
+  frozenAfterMs = WORKER_FROZEN_AFTER_MS,
+): WorkerRunningInterval[] {
+  const stretches: WorkerRunningInterval[] = [];
   for (const [instance, group] of groupBy(ticks, (tick) => tick.instance)) {
     const own = group.map(({ at }) => at).sort((a, b) => a - b);
     let first = 0;

@@ -7,22 +7,22 @@ import {
   findGaps,
   intervalLength,
   findOverlaps,
-  totalLength,
+  totalIntervalLength,
   clipToWindow,
-  type InstanceInterval,
+  type WorkerInstanceInterval,
   type Interval,
-  type Overlap,
+  type WorkerOverlap,
 } from "./analysis-intervals";
 import {
-  FROZEN_AFTER_MS,
-  MAX_STALL_MS,
-  TICK_MS,
-  type CaseRun,
+  WORKER_FROZEN_AFTER_MS,
+  MAX_WORKER_STALL_MS,
+  HEARTBEAT_TICK_MS,
+  type DrillCaseRun,
   type ExchangeConnection,
   type DrillEvent,
-  type Policy,
-  type PolicyMeasures,
-  type RunningInterval,
+  type WorkerJobPolicy,
+  type WorkerUptimeMeasurements,
+  type WorkerRunningInterval,
 } from "./result";
 
 /**
@@ -32,28 +32,28 @@ import {
 const MIN_FREEZE_MS = 5_000;
 
 /** The recorded data from which the measurements of one drill case run are computed. */
-export type RunObservations = Pick<CaseRun, "from" | "to" | "events" | "stretches" | "connections">;
+export type RunObservations = Pick<DrillCaseRun, "from" | "to" | "events" | "stretches" | "connections">;
 
-export function measurePolicy(policy: Policy, run: RunObservations): PolicyMeasures {
+export function measureWorkerPolicy(policy: WorkerJobPolicy, run: RunObservations): WorkerUptimeMeasurements {
   const own = runningIntervals(policy, run);
   const gaps = findWorkerGaps(policy, run);
   const last = gaps.at(-1);
   const began = firstDisruptionTime(run);
   // A short gap at the end of the run is not an outage: a busy machine may just have stalled the worker.
-  const endsDown = last && last.to >= run.to && intervalLength(last) > MAX_STALL_MS;
+  const endsDown = last && last.to >= run.to && intervalLength(last) > MAX_WORKER_STALL_MS;
   return {
-    overlapMs: roundToTenth(totalLength(findOverlaps(own))),
-    overlapAtMostMs: roundToTenth(totalLength(findOverlaps(upperBoundIntervals(policy, run)))),
-    connectionOverlapMs: roundToTenth(totalLength(findOverlaps(activeConnectionIntervals(policy, run)))),
+    overlapMs: roundToTenth(totalIntervalLength(findOverlaps(own))),
+    overlapAtMostMs: roundToTenth(totalIntervalLength(findOverlaps(upperBoundIntervals(policy, run)))),
+    connectionOverlapMs: roundToTenth(totalIntervalLength(findOverlaps(activeConnectionIntervals(policy, run)))),
     longestGapMs: roundToTenth(longestLength(gaps)),
     starts: instancesStartedInRun(policy, run).length,
-    undisturbed: new Set(own.map(({ instance }) => instance)).size === 1 && longestLength(gaps) <= MAX_STALL_MS,
+    undisturbed: new Set(own.map(({ instance }) => instance)).size === 1 && longestLength(gaps) <= MAX_WORKER_STALL_MS,
     downForMs: endsDown ? null : last && last.to > began ? roundToTenth(last.to - began) : 0,
   };
 }
 
 /** Returns the intervals in which two workers certainly ran, for the timeline. */
-export function findWorkerOverlaps(policy: Policy, run: RunObservations): Overlap[] {
+export function findWorkerOverlaps(policy: WorkerJobPolicy, run: RunObservations): WorkerOverlap[] {
   return findOverlaps(runningIntervals(policy, run));
 }
 
@@ -61,14 +61,14 @@ export function findWorkerOverlaps(policy: Policy, run: RunObservations): Overla
  * Returns the intervals of a drill run in which no worker ran. The run begins and ends between two heartbeat ticks, so
  * a gap at either end counts only if it is longer than `WORKER_FROZEN_AFTER_MS`.
  */
-export function findWorkerGaps(policy: Policy, run: RunObservations): Interval[] {
+export function findWorkerGaps(policy: WorkerJobPolicy, run: RunObservations): Interval[] {
   return findGaps(runningIntervals(policy, run), run).filter(
-    (gap) => intervalLength(gap) > FROZEN_AFTER_MS || (gap.from > run.from && gap.to < run.to),
+    (gap) => intervalLength(gap) > WORKER_FROZEN_AFTER_MS || (gap.from > run.from && gap.to < run.to),
   );
 }
 
 /** Returns the time of a run's first fault or operator action, or the run's start if it has neither. */
-export function firstDisruptionTime({ events, from }: Pick<CaseRun, "events" | "from">): number {
+export function firstDisruptionTime({ events, from }: Pick<DrillCaseRun, "events" | "from">): number {
   const faults = events.filter(({ kind }) => kind === "fault" || kind === "action").map(({ at }) => at);
   return faults.length > 0 ? Math.min(...faults) : from;
 }
@@ -78,7 +78,7 @@ export function firstDisruptionTime({ events, from }: Pick<CaseRun, "events" | "
  * the first timestamp and after the last does not count.
  * @param arrivals timestamps of events that should occur continuously, such as orders
  */
-export function longestSilenceDuringFault(arrivals: readonly number[], events: readonly DrillEvent[]): number {
+export function longestEventGapDuringFault(arrivals: readonly number[], events: readonly DrillEvent[]): number {
   const [broken, healed] = [
     events.find(({ kind }) => kind === "fault"),
     events.findLast(({ kind }) => kind === "heal"),
@@ -95,7 +95,7 @@ export function longestSilenceDuringFault(arrivals: readonly number[], events: r
   );
 }
 
-function runningIntervals(policy: Policy, { stretches, ...window }: RunObservations): RunningInterval[] {
+function runningIntervals(policy: WorkerJobPolicy, { stretches, ...window }: RunObservations): WorkerRunningInterval[] {
   return clipToWindow(
     stretches.filter((stretch) => stretch.policy === policy),
     window,
@@ -106,11 +106,14 @@ function runningIntervals(policy: Policy, { stretches, ...window }: RunObservati
  * Returns the longest intervals in which workers may have run. A worker is assumed to have run for one tick interval
  * after its last heartbeat tick, and through any pause too short to be an injected freeze.
  */
-function upperBoundIntervals(policy: Policy, { stretches, ...window }: RunObservations): InstanceInterval[] {
+function upperBoundIntervals(
+  policy: WorkerJobPolicy,
+  { stretches, ...window }: RunObservations,
+): WorkerInstanceInterval[] {
   const own = stretches.filter((stretch) => stretch.policy === policy).sort((a, b) => a.from - b.from);
   const running = own.map(({ instance, from, to }) => {
     const next = own.find((later) => later.instance === instance && later.from > to);
-    return { instance, from, to: next && next.from - to < MIN_FREEZE_MS ? next.from : to + TICK_MS };
+    return { instance, from, to: next && next.from - to < MIN_FREEZE_MS ? next.from : to + HEARTBEAT_TICK_MS };
   });
   return clipToWindow(running, window);
 }
@@ -119,7 +122,10 @@ function upperBoundIntervals(policy: Policy, { stretches, ...window }: RunObserv
  * Returns each exchange connection's interval up to the worker's last message. The socket's close time is not used,
  * because a partitioned worker's socket stays open.
  */
-function activeConnectionIntervals(policy: Policy, { connections, ...window }: RunObservations): InstanceInterval[] {
+function activeConnectionIntervals(
+  policy: WorkerJobPolicy,
+  { connections, ...window }: RunObservations,
+): WorkerInstanceInterval[] {
   const own = connections.filter((connection: ExchangeConnection) => connection.policy === policy);
   return clipToWindow(
     own.map(({ instance, from, heardAt }) => ({ instance, from, to: heardAt })),
@@ -128,14 +134,14 @@ function activeConnectionIntervals(policy: Policy, { connections, ...window }: R
 }
 
 /** Returns the worker instances that started during the drill run, judged by their first heartbeat tick. */
-function instancesStartedInRun(policy: Policy, { stretches, from, to }: RunObservations): string[] {
+function instancesStartedInRun(policy: WorkerJobPolicy, { stretches, from, to }: RunObservations): string[] {
   const first = new Map<string, number>();
   for (const stretch of stretches)
     if (stretch.policy === policy)
       first.set(stretch.instance, Math.min(stretch.from, first.get(stretch.instance) ?? Infinity));
   // A worker that was already running writes a tick within WORKER_FROZEN_AFTER_MS of the run's start, so it does not
   // count as started.
-  return [...first].filter(([, at]) => at > from + FROZEN_AFTER_MS && at < to).map(([instance]) => instance);
+  return [...first].filter(([, at]) => at > from + WORKER_FROZEN_AFTER_MS && at < to).map(([instance]) => instance);
 }
 
 function longestLength(intervals: readonly Interval[]): number {

@@ -2,9 +2,9 @@
  * Tracks the time between drill runs, because cleaning up one case and setting up the next can also cause two workers
  * to overlap.
  */
-import { measurePolicy } from "./analysis";
+import { measureWorkerPolicy } from "./analysis";
 import type { Interval } from "./analysis-intervals";
-import type { TickRecord } from "./tick-record";
+import type { HeartbeatTickStore } from "./tick-record";
 
 export class InterRunOverlapTracker {
   /**
@@ -34,13 +34,13 @@ export class InterRunOverlapTracker {
    * Checks the pending intervals between runs for worker overlap, and clears them.
    * @returns an upper bound on the milliseconds in which two leased workers ran
    */
-  measureOverlap(record: Pick<TickRecord, "stretches">): number {
+  measureOverlap(record: Pick<HeartbeatTickStore, "stretches">): number {
     const windows = this.windows;
     this.windows = [];
     return windows.reduce(
       (sum, { from, to }) =>
         sum +
-        measurePolicy("lease", { from, to, events: [], stretches: record.stretches(from, to), connections: [] })
+        measureWorkerPolicy("lease", { from, to, events: [], stretches: record.stretches(from, to), connections: [] })
           .overlapAtMostMs,
       0,
     );

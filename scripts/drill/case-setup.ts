@@ -2,18 +2,18 @@
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { CasePreconditions } from "./case";
-import { hasMovableClock, withMovableClock } from "./job-variants";
+import { hasFakeWallClock, withFakeWallClock } from "./job-variants";
 import type { NomadOperator } from "../systems/nomad/operator";
-import type { Policy } from "./result";
+import type { WorkerJobPolicy } from "./result";
 import type { RunningWorker } from "./drill-lab";
-import { PLAIN_JOB } from "./tick-record";
+import { LEASELESS_WORKER_JOB } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
 export interface CaseSetupContext {
   readonly say: (line: string) => void;
   readonly wait: (time: Duration) => Promise<void>;
   readonly problems: () => Promise<readonly string[]>;
-  readonly running: (policy: Policy) => readonly RunningWorker[];
+  readonly running: (policy: WorkerJobPolicy) => readonly RunningWorker[];
   readonly jobs: Pick<WorkerJobs, "leased" | "placePlain" | "allocations" | "current">;
   readonly operator: Pick<
     NomadOperator,
@@ -79,10 +79,10 @@ async function moveWorkerOffDataNode({ jobs, operator, dataNode, ...stage }: Cas
 
 async function deployMovableClock(stage: CaseSetupContext): Promise<void> {
   const job = await stage.jobs.leased();
-  if (hasMovableClock(job)) return;
+  if (hasFakeWallClock(job)) return;
   stage.say("the worker is deployed with a wall clock that can be moved");
   const before = stage.running("lease")[0]?.instance;
-  await stage.operator.register(withMovableClock(job));
+  await stage.operator.register(withFakeWallClock(job));
   await waitUntil(
     PLACEMENT_TIMEOUT,
     stage,
@@ -100,13 +100,13 @@ async function colocatePlainWorker(given: CasePreconditions, stage: CaseSetupCon
   if (await isPlainWorkerReady(node, movableClock, stage)) return;
   stage.say(`the plain worker is placed on ${node}`);
   await stage.jobs.placePlain(node);
-  const registered = await stage.operator.job(PLAIN_JOB);
-  if (movableClock && registered) await stage.operator.register(withMovableClock(registered));
+  const registered = await stage.operator.job(LEASELESS_WORKER_JOB);
+  if (movableClock && registered) await stage.operator.register(withFakeWallClock(registered));
   await waitUntil(
     PLACEMENT_TIMEOUT,
     stage,
     async () => isPlainWorkerReady(node, movableClock, stage),
-    () => `the plain worker does not run on ${node} alone; see: npm run gvfx -- why ${PLAIN_JOB}`,
+    () => `the plain worker does not run on ${node} alone; see: npm run gvfx -- why ${LEASELESS_WORKER_JOB}`,
   );
 }
 
@@ -117,11 +117,14 @@ async function isPlainWorkerReady(
 ): Promise<boolean> {
   const seen = running("plain");
   if (seen.length !== 1 || seen[0].node !== node) return false;
-  const [registered, current] = await Promise.all([operator.job(PLAIN_JOB), jobs.current(PLAIN_JOB)]);
+  const [registered, current] = await Promise.all([
+    operator.job(LEASELESS_WORKER_JOB),
+    jobs.current(LEASELESS_WORKER_JOB),
+  ]);
   const fresh =
     current.length === 1 && current[0].node === node && current[0].tasks.every(({ restarts }) => restarts === 0);
   const prefers = JSON.stringify(registered?.Affinities ?? []).includes(`"${node}"`);
-  return fresh && prefers && registered !== undefined && hasMovableClock(registered) === movableClock;
+  return fresh && prefers && registered !== undefined && hasFakeWallClock(registered) === movableClock;
 }
 
 async function ensureNomadLeader(

@@ -1,6 +1,6 @@
 /** Types that define a drill case. The cases themselves are in cases.ts. */
 import type { Duration } from "../../contracts/units";
-import type { BoundId } from "./result";
+import type { TimingGuaranteeId } from "./result";
 
 /** Faults that stay in effect until the drill reverts them. */
 export const LASTING_FAULTS = [
@@ -81,7 +81,7 @@ export interface CaseExpectations {
   /** Longest time allowed without a worker. @default no limit, for a fault that keeps the worker down while it lasts */
   readonly gap?: Duration;
   /** The platform guarantee that `gap` or `overlap` measures, if any. */
-  readonly bound?: BoundId;
+  readonly bound?: TimingGuaranteeId;
   /** The original worker process must keep running. */
   readonly undisturbed?: true;
   /**

@@ -1,10 +1,10 @@
 /** Renders the table of drill cases for docs/reference/drill.md. */
 import { groupBy } from "../command/collections";
 import type { CaseExpectations } from "./case";
-import { CASES } from "./cases";
+import { DRILL_CASES } from "./cases";
 
-export function casesTable(): string {
-  const cases = [...groupBy(CASES, ({ group }) => group).values()].flat();
+export function renderDrillCasesTable(): string {
+  const cases = [...groupBy(DRILL_CASES, ({ group }) => group).values()].flat();
   return [
     "| case | fault | expected with the lease |",
     "|---|---|---|",

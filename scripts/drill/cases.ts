@@ -5,10 +5,10 @@
 import { LONGEST_GAP, PROMISES } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { DrillCase, CaseExpectations } from "./case";
-import type { BoundId } from "./result";
+import type { TimingGuaranteeId } from "./result";
 
 /** Returns the limit on worker downtime or overlap that contracts/singleton.ts guarantees for the given id. */
-function guaranteedLimit(id: BoundId): Duration {
+function guaranteedLimit(id: TimingGuaranteeId): Duration {
   const promise = PROMISES.find((it) => it.id === id);
   if (!promise)
     throw new Error(
@@ -84,7 +84,7 @@ const partitionCase = (seconds: number, leader: boolean): DrillCase => ({
   ...(seconds === 30 && !leader ? { smoke: true } : {}),
 });
 
-export const CASES: readonly DrillCase[] = [
+export const DRILL_CASES: readonly DrillCase[] = [
   {
     id: "node-killed",
     title: "worker's node killed",
@@ -298,10 +298,10 @@ export const CASES: readonly DrillCase[] = [
  * @throws Error listing the unknown ids and all valid ones
  */
 export function findCasesById(ids: readonly string[]): DrillCase[] {
-  const unknown = ids.filter((id) => !CASES.some((it) => it.id === id));
+  const unknown = ids.filter((id) => !DRILL_CASES.some((it) => it.id === id));
   if (unknown.length > 0)
     throw new Error(
-      `there is no case named ${unknown.join(", ")}, and nothing was done; the cases are: ${CASES.map(({ id }) => id).join(", ")}`,
+      `there is no case named ${unknown.join(", ")}, and nothing was done; the cases are: ${DRILL_CASES.map(({ id }) => id).join(", ")}`,
     );
-  return CASES.filter(({ id }) => ids.includes(id));
+  return DRILL_CASES.filter(({ id }) => ids.includes(id));
 }

@@ -1,5 +1,5 @@
 /** Restores the lab to the state in which the drill found it. */
-import { WorkerMissing } from "./worker-jobs";
+import { WorkerJobMissing } from "./worker-jobs";
 
 const CLEANUP_COMMAND = "npm run gvfx -- drill clean";
 
@@ -11,7 +11,7 @@ export async function runCleanupSteps(all: readonly (() => Promise<unknown>)[]):
   const failed: Error[] = [];
   for (const one of all) await one().catch((error: Error) => failed.push(error));
   if (failed.length === 0) return;
-  const fix = failed.some((error) => error instanceof WorkerMissing)
+  const fix = failed.some((error) => error instanceof WorkerJobMissing)
     ? `Only a deploy can register that job again: npm run lab${failed.length > 1 ? `, and then: ${CLEANUP_COMMAND}` : ""}`
     : `Try again with: ${CLEANUP_COMMAND}`;
   throw new Error(`the lab was not left as it was found: ${failed.map(({ message }) => message).join("; ")}\n${fix}`);

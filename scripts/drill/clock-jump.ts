@@ -3,9 +3,9 @@ import { JOBS } from "../../contracts/services";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
 import type { OperatorActionDependencies } from "./action-dependencies";
-import { CLOCK_FILE } from "./job-variants";
-import type { RecordEvent } from "./drill-lab";
-import { PLAIN_JOB } from "./tick-record";
+import { FAKETIME_CLOCK_FILE } from "./job-variants";
+import type { TimelineEventRecorder } from "./drill-lab";
+import { LEASELESS_WORKER_JOB } from "./tick-record";
 
 const HOUR_SECONDS = 3_600;
 /**
@@ -25,7 +25,7 @@ type ClockJumpDependencies = Pick<
  * Applies each clock offset in turn.
  * @throws Error when the worker's clock does not change, because the case would then test nothing
  */
-export async function jumpClock(at: ClockJumpDependencies, mark: RecordEvent): Promise<void> {
+export async function injectClockJumps(at: ClockJumpDependencies, mark: TimelineEventRecorder): Promise<void> {
   const before = at.wallClockOffset();
   for (const [seconds, what] of [
     [HOUR_SECONDS, "an hour ahead"],
@@ -50,7 +50,7 @@ export async function jumpClock(at: ClockJumpDependencies, mark: RecordEvent): P
  * wrapper.
  */
 async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, seconds: number): Promise<void> {
-  const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(PLAIN_JOB))];
+  const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(LEASELESS_WORKER_JOB))];
   await Promise.all(
     tasks.map(({ allocation, node }) =>
       engine.text([
@@ -58,7 +58,7 @@ async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, secon
         node.container,
         "sh",
         "-c",
-        `f=${dataDir}/alloc/${allocation}${CLOCK_FILE}; echo '${seconds < 0 ? "" : "+"}${seconds}' > "$f.new" && chmod 644 "$f.new" && mv "$f.new" "$f"`,
+        `f=${dataDir}/alloc/${allocation}${FAKETIME_CLOCK_FILE}; echo '${seconds < 0 ? "" : "+"}${seconds}' > "$f.new" && chmod 644 "$f.new" && mv "$f.new" "$f"`,
       ]),
     ),
   );

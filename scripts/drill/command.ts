@@ -2,19 +2,19 @@
 import { writeFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import { loadEnvironment } from "../../environments/load";
-import { createActionFactory } from "../systems/command-context";
+import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { parseList, parsePositiveInteger } from "../command/options";
 import { EXIT, declareExitCodes } from "../command/exit-codes";
-import type { Connection, ProbeHost } from "../systems/connection";
+import type { Connection, NetworkProbeHost } from "../systems/connection";
 import { requireLab } from "../systems/connect";
 import { registerAccessDrill } from "./access/command";
-import { CASES, findCasesById } from "./cases";
+import { DRILL_CASES, findCasesById } from "./cases";
 import { openDrillLab } from "./local-lab";
-import { drillProgress } from "./progress";
+import { createDrillProgressDisplay } from "./progress";
 import { registerRecoveryDrill } from "./recovery/command";
 import type { openRecoveryLab } from "./recovery/lab";
-import { DRILL_RECORD_PATH, recordJson } from "./report/json";
+import { DRILL_SUMMARY_PATH, serializeReportSummary } from "./report/json";
 import { hasRunPassed } from "./result";
 import { ResultFolder } from "./result-folder";
 import { runSingletonDrill, writeReport } from "./singleton";
@@ -27,7 +27,7 @@ export interface DrillDependencies extends CommandIo {
   /** Opens the lab for the recovery drill. @default openRecoveryLab, on the local lab */
   readonly recovery?: typeof openRecoveryLab;
   /** Machines of the tailnet from which access is tested. @default the environment's own machines */
-  readonly probeHosts?: (connection: Connection) => readonly ProbeHost[];
+  readonly probeHosts?: (connection: Connection) => readonly NetworkProbeHost[];
 }
 
 interface SingletonFlags {
@@ -42,7 +42,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   const { variables = process.env, drill = runSingletonDrill } = io;
   const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
   const command = new Command("drill").description("inject faults and measure their effects");
-  const run = createActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
+  const run = createCommandActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
 
   declareExitCodes(command.command("singleton"), { onError: EXIT.failed })
     .description("run the same faults against the worker with and without its lease")
@@ -61,19 +61,19 @@ export function drillCommand(io: DrillDependencies = {}): Command {
     )
     .addHelpText(
       "after",
-      `\nCases:\n${CASES.map(({ id, title, long }) => `  ${id.padEnd(22)}${title}${long ? " (long)" : ""}`).join("\n")}\n\n` +
+      `\nCases:\n${DRILL_CASES.map(({ id, title, long }) => `  ${id.padEnd(22)}${title}${long ? " (long)" : ""}`).join("\n")}\n\n` +
         `It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are saved after each case.\n` +
         `Exit status: 0 every case met its expectations, 1 any did not, ${EXIT.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, write, signal }, flags: SingletonFlags) => {
-        const asked = flags.cases ? findCasesById(flags.cases) : CASES;
+        const asked = flags.cases ? findCasesById(flags.cases) : DRILL_CASES;
         const cases = flags.skipLong ? asked.filter(({ long }) => !long) : asked;
         if (flags.again && !flags.continue)
           throw new Error("--again repeats runs of the newest drill, so it needs --continue");
         if (cases.length === 0)
           throw new Error("all chosen cases are long, and --skip-long skips them; remove --skip-long");
-        const progress = drillProgress({
+        const progress = createDrillProgressDisplay({
           terminal,
           write,
           writeRaw: (text) => void process.stdout.write(text),
@@ -108,15 +108,15 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   declareExitCodes(command.command("report"), { onError: EXIT.failed })
     .description("regenerate a drill's report.html and report.json")
     .argument("[folder]", "the drill's results folder", undefined)
-    .option("--record", `also write ${DRILL_RECORD_PATH}, from which the docs are generated`, false)
+    .option("--record", `also write ${DRILL_SUMMARY_PATH}, from which the docs are generated`, false)
     .action(
       run(({ write }, path: string | undefined, { record }: { record: boolean }) => {
         const folder = path === undefined ? ResultFolder.newest() : new ResultFolder(path);
         const report = folder.read();
         write(writeReport(folder.path, report));
         if (!record) return;
-        writeFileSync(DRILL_RECORD_PATH, recordJson(report));
-        write(`${DRILL_RECORD_PATH}; now: npm run docs`);
+        writeFileSync(DRILL_SUMMARY_PATH, serializeReportSummary(report));
+        write(`${DRILL_SUMMARY_PATH}; now: npm run docs`);
       }),
     );
 

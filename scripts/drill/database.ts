@@ -41,7 +41,7 @@ const QUERY_TIMEOUT = Duration.seconds(60);
  */
 const MAX_INGESTION_RUN_DURATION = Duration.seconds(15);
 
-export interface CountWindow {
+export interface DuplicateCountScope {
   /** Start of the window, in epoch milliseconds like `to`. */
   readonly from: number;
   readonly to: number;
@@ -57,10 +57,10 @@ export interface DatabaseDuplicates extends Pick<DuplicateCounts, "runs" | "rows
   readonly runWriters: readonly string[];
 }
 
-export class DatabaseRecord {
+export class DatabaseDuplicateCounter {
   constructor(private readonly convex: string) {}
 
-  async count({ from, to, instances }: CountWindow): Promise<DatabaseDuplicates> {
+  async count({ from, to, instances }: DuplicateCountScope): Promise<DatabaseDuplicates> {
     const iso = (ms: number): string => new Date(ms).toISOString();
     const [runs, books] = await Promise.all([
       this.query("ingestion_runs", ingestionRunSchema, [
@@ -78,7 +78,7 @@ export class DatabaseRecord {
       ),
     ]);
     return {
-      runs: countDuplicateRuns(runs, instances),
+      runs: countDuplicateIngestionRuns(runs, instances),
       rows: findDuplicateRows(books, ORDER_BOOK_KEY).length,
       runWriters: runs.flatMap(({ source_id, instance }) =>
         source_id !== BACKFILL_SOURCE && instance ? [instance] : [],
@@ -99,7 +99,7 @@ export class DatabaseRecord {
   }
 }
 
-export function countDuplicateRuns(runs: readonly IngestionRun[], instances: ReadonlySet<string>): number {
+export function countDuplicateIngestionRuns(runs: readonly IngestionRun[], instances: ReadonlySet<string>): number {
   return findDuplicateRuns(
     runs.filter(({ source_id, instance }) => source_id !== BACKFILL_SOURCE && instances.has(instance ?? "")),
   ).length;

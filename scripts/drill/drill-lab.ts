@@ -1,21 +1,28 @@
 /** The interface through which the drill runner uses a lab. Tests provide a fake. */
 import type { Duration } from "../../contracts/units";
 import type { CasePreconditions, CaseStep } from "./case";
-import type { ExchangeConnection, DuplicateCounts, EventKind, LeasePhase, Policy, RunningInterval } from "./result";
+import type {
+  ExchangeConnection,
+  DuplicateCounts,
+  DrillEventKind,
+  LeasePhase,
+  WorkerJobPolicy,
+  WorkerRunningInterval,
+} from "./result";
 
 /** A worker that wrote a heartbeat tick recently enough to count as running (`MAX_TICK_AGE_MS`). */
 export interface RunningWorker {
-  readonly policy: Policy;
+  readonly policy: WorkerJobPolicy;
   readonly instance: string;
   readonly node: string;
 }
 
 /** Records a timeline event at the current time. */
-export type RecordEvent = (kind: EventKind, what: string) => void;
+export type TimelineEventRecorder = (kind: DrillEventKind, what: string) => void;
 
 /** The data recorded while a case ran. */
-export interface Evidence {
-  readonly stretches: readonly RunningInterval[];
+export interface DrillCaseEvidence {
+  readonly stretches: readonly WorkerRunningInterval[];
   readonly connections: readonly ExchangeConnection[];
   readonly phases: readonly LeasePhase[];
   readonly duplicates: DuplicateCounts;
@@ -30,20 +37,20 @@ export interface Evidence {
   readonly lastWorkerRuns: number;
 }
 
-export interface Observation {
+export interface DrillCaseObservation {
   /** When the observation began. */
   readonly from: number;
   /**
    * Ends the observation and collects the evidence up to `to`.
    * @throws Error if a source does not respond, which makes the run inconclusive
    */
-  readonly end: (to: number) => Promise<Evidence>;
+  readonly end: (to: number) => Promise<DrillCaseEvidence>;
   /** Ends the observation without collecting evidence. */
   readonly abandon: () => Promise<void>;
 }
 
 /** The result of injecting a fault or performing an operator action. */
-export interface StepResult {
+export interface DrillStepResult {
   /** Nomad's error message, if it rejected the request. */
   readonly refused?: string;
   /**
@@ -65,16 +72,19 @@ export interface DrillLab {
    * ignored.
    */
   readonly problems: () => Promise<readonly string[]>;
-  readonly running: (policy: Policy) => readonly RunningWorker[];
+  readonly running: (policy: WorkerJobPolicy) => readonly RunningWorker[];
   /**
    * Establishes a case's preconditions: a healthy lab, both workers on one node, and the required Nomad leader.
    * @throws Error after a timeout
    */
   readonly arrange: (given: CasePreconditions) => Promise<void>;
   /** Begins to record the stream of test orders and the workers' heartbeat ticks. */
-  readonly observe: () => Promise<Observation>;
+  readonly observe: () => Promise<DrillCaseObservation>;
   /** Injects a fault or performs an operator action. */
-  readonly perform: (step: Exclude<CaseStep, { readonly wait: Duration }>, mark: RecordEvent) => Promise<StepResult>;
+  readonly perform: (
+    step: Exclude<CaseStep, { readonly wait: Duration }>,
+    mark: TimelineEventRecorder,
+  ) => Promise<DrillStepResult>;
   /** Undoes every fault that is left, even after an error. */
   readonly healAll: () => Promise<void>;
   /** Reverts the persistent changes that `arrange` or an operator action made. */

@@ -1,14 +1,14 @@
 /** Runs every repetition of every drill case, and saves the report after each run. */
 import { formatElapsed } from "../command/format";
 import type { DrillCase } from "./case";
-import type { Progress } from "./progress";
+import type { DrillProgressDisplay } from "./progress";
 import {
   hasRunPassed,
   type AbortedRun,
-  type CaseRun,
+  type DrillCaseRun,
   type DrillReport,
   type SkippedRun,
-  type PolicyMeasures,
+  type WorkerUptimeMeasurements,
 } from "./result";
 import { runCase } from "./run-case";
 import type { DrillLab } from "./drill-lab";
@@ -18,7 +18,7 @@ export interface DrillOptions {
   readonly cases: readonly DrillCase[];
   readonly repetitions: number;
   readonly scene: DrillLab;
-  readonly progress: Progress;
+  readonly progress: DrillProgressDisplay;
   /** Saves the report. Called after each run. */
   readonly keep: (report: DrillReport) => void;
   readonly today: () => Date;
@@ -52,7 +52,7 @@ export async function runDrill(
     progress.begin(
       `${all.length - left.length + index + 1}/${all.length} ${drillCase.id} (${repetition} of ${repetitions}): ${drillCase.title}`,
     );
-    let run: CaseRun;
+    let run: DrillCaseRun;
     try {
       run = await runCase(drillCase, scene, {
         repetition,
@@ -72,7 +72,7 @@ export async function runDrill(
   return report;
 }
 
-function toAbortedRun({ caseId, title, repetition, startedAt, error }: CaseRun): AbortedRun[] {
+function toAbortedRun({ caseId, title, repetition, startedAt, error }: DrillCaseRun): AbortedRun[] {
   return error === null ? [] : [{ caseId, title, repetition, startedAt, error }];
 }
 
@@ -89,7 +89,7 @@ function toNotRunEntries(
 }
 
 /** Formats a run's outcome as one line. */
-export function formatRunOutcome(run: CaseRun): string {
+export function formatRunOutcome(run: DrillCaseRun): string {
   if (run.error !== null) return `inconclusive: ${run.error}`;
   const failed = run.expectations.filter(({ held }) => !held);
   const measured = `with the lease: ${formatMeasures(run.measures.lease)}; the plain policy: ${formatMeasures(run.measures.plain)}`;
@@ -98,6 +98,6 @@ export function formatRunOutcome(run: CaseRun): string {
     : `${measured}; expected ${failed.map(({ what, found }) => `"${what}", found ${found}`).join("; ")}`;
 }
 
-function formatMeasures({ overlapMs, longestGapMs }: PolicyMeasures): string {
+function formatMeasures({ overlapMs, longestGapMs }: WorkerUptimeMeasurements): string {
   return `two workers at once for ${formatElapsed(overlapMs)}, no worker for ${formatElapsed(longestGapMs)}`;
 }

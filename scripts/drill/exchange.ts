@@ -3,8 +3,8 @@ import { z } from "zod";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { parseJsonBody, request, UnexpectedResponse } from "../systems/http";
-import type { ExchangeConnection, DuplicateCounts, RunningInterval } from "./result";
-import { PLAIN_JOB, policyOfJob } from "./tick-record";
+import type { ExchangeConnection, DuplicateCounts, WorkerRunningInterval } from "./result";
+import { LEASELESS_WORKER_JOB, workerPolicyOfJob } from "./tick-record";
 
 const connectionsSchema = z.object({
   record: z.array(
@@ -27,11 +27,13 @@ export type RecordedOrders = z.output<typeof ordersSchema>;
 /** Request timeout. A response may list several thousand orders. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
-export class ExchangeRecord {
+export class ExchangeRecordClient {
   constructor(private readonly address: string) {}
 
   async connections(since: number): Promise<ExchangeConnection[]> {
-    return workerConnections(connectionsSchema.parse(await this.getJson(`/lab/connections?since=${since}`)).record);
+    return selectWorkerConnections(
+      connectionsSchema.parse(await this.getJson(`/lab/connections?since=${since}`)).record,
+    );
   }
 
   async orders(since: number): Promise<RecordedOrders> {
@@ -52,15 +54,15 @@ export class ExchangeRecord {
 }
 
 /** Returns the recorded connections that belong to the drill's two worker jobs. */
-export function workerConnections(record: z.output<typeof connectionsSchema>["record"]): ExchangeConnection[] {
+export function selectWorkerConnections(record: z.output<typeof connectionsSchema>["record"]): ExchangeConnection[] {
   return record.flatMap(({ instance, job, openedAt, heardAt, closedAt }): ExchangeConnection[] => {
-    const policy = policyOfJob(job);
+    const policy = workerPolicyOfJob(job);
     return policy && instance ? [{ policy, instance, from: openedAt, heardAt, closedAt }] : [];
   });
 }
 
 const isLeasedWorkerOrder = (id: string | null): boolean => new RegExp(`^worker-${JOBS.worker}-\\d+$`).test(id ?? "");
-const isPlainWorkerOrder = (id: string | null): boolean => id?.startsWith(`worker-${PLAIN_JOB}-`) ?? false;
+const isPlainWorkerOrder = (id: string | null): boolean => id?.startsWith(`worker-${LEASELESS_WORKER_JOB}-`) ?? false;
 
 /** Returns the arrival times of leased workers' orders within a window. A connected worker sends one per second. */
 export function leasedWorkerOrderTimes(
@@ -78,7 +80,7 @@ export function leasedWorkerOrderTimes(
  */
 export function countOrders(
   { orders, duplicates }: RecordedOrders,
-  stretches: readonly RunningInterval[],
+  stretches: readonly WorkerRunningInterval[],
   window: { readonly from: number; readonly to: number },
   repeatedRequests: number,
 ): Pick<DuplicateCounts, "orders" | "ordersSent" | "ordersInOverlap" | "plainOrders"> {

@@ -1,8 +1,8 @@
 /** Checks one run of a drill case against the case's expectations for the leased worker. */
 import type { CaseExpectations } from "./case";
-import type { CaseRun, Expectation } from "./result";
+import type { DrillCaseRun, ExpectationResult } from "./result";
 
-export type RunMeasurements = Pick<CaseRun, "measures" | "duplicates" | "recoveredMs"> & {
+export type RunMeasurements = Pick<DrillCaseRun, "measures" | "duplicates" | "recoveredMs"> & {
   /** Nomad's error message if it rejected the operator's request; otherwise undefined. */
   readonly refused: string | undefined;
   /** Upper bound on the overlap of leased workers since the previous run. */
@@ -24,14 +24,14 @@ export function evaluateExpectations(
     lastWorkerRuns,
     silentForMs,
   }: RunMeasurements,
-): Expectation[] {
+): ExpectationResult[] {
   const allowed = expected.overlap?.milliseconds ?? 0;
   const { gap, bound } = expected;
-  const at = (measuredMs: number, ofMs: number): Pick<Expectation, "bound"> =>
+  const at = (measuredMs: number, ofMs: number): Pick<ExpectationResult, "bound"> =>
     bound ? { bound: { id: bound, measuredMs, ofMs } } : {};
   // A case that pauses a node measures two guaranteed limits: "frozen" for the worker overlap, and the case's own
   // `bound` for the downtime.
-  const frozen: Pick<Expectation, "bound"> =
+  const frozen: Pick<ExpectationResult, "bound"> =
     allowed > 0 ? { bound: { id: "frozen", measuredMs: lease.overlapAtMostMs, ofMs: allowed } } : {};
   return [
     // Check the upper bound on the worker overlap, because a worker may run for one tick interval after its last

@@ -3,10 +3,10 @@ import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { OperatorActionDependencies } from "./action-dependencies";
-import { withCount, withCrash, withVersion } from "./job-variants";
+import { withWorkerCount, withCrashingWorker, withForcedJobVersion } from "./job-variants";
 import type { RegisteredJob } from "../systems/nomad/operator";
-import type { RecordEvent, StepResult } from "./drill-lab";
-import { PLAIN_JOB } from "./tick-record";
+import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
+import { LEASELESS_WORKER_JOB } from "./tick-record";
 import { WORKER_GROUP } from "./worker-jobs";
 import { UnexpectedResponse } from "../systems/http";
 
@@ -26,19 +26,19 @@ export class JobActions {
   constructor(private readonly at: Pick<OperatorActionDependencies, "jobs" | "terraform" | "wait">) {}
 
   /** Registers `count` new versions of both worker jobs in immediate succession. */
-  async redeploy(count: number, what: string, mark: RecordEvent): Promise<StepResult> {
+  async redeploy(count: number, what: string, mark: TimelineEventRecorder): Promise<DrillStepResult> {
     return this.register(
       what,
-      (job) => Array.from({ length: count }, () => withVersion(job, this.nextVersion())),
+      (job) => Array.from({ length: count }, () => withForcedJobVersion(job, this.nextVersion())),
       mark,
     );
   }
 
-  async badRedeploy(mark: RecordEvent): Promise<StepResult> {
+  async badRedeploy(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { jobs, wait } = this.at;
     await this.register(
       "a version that crashes is registered",
-      (job) => [withCrash(withVersion(job, this.nextVersion()))],
+      (job) => [withCrashingWorker(withForcedJobVersion(job, this.nextVersion()))],
       mark,
     );
     const end = Date.now() + REVERT_TIMEOUT.milliseconds;
@@ -52,7 +52,7 @@ export class JobActions {
     return {};
   }
 
-  async stopThenRun(mark: RecordEvent): Promise<StepResult> {
+  async stopThenRun(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const both = await this.at.jobs.both();
     mark("action", "job stop, and job run at once");
     await settleAllOrThrow(both.map((job) => this.stopAndReregister(job, false)));
@@ -63,9 +63,9 @@ export class JobActions {
    * Purges and re-registers the leased worker's job through Terraform, and the plain worker's job directly, because
    * Terraform does not manage it.
    */
-  async replace(mark: RecordEvent): Promise<StepResult> {
+  async replace(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { jobs, terraform } = this.at;
-    const plain = await jobs.operator.job(PLAIN_JOB);
+    const plain = await jobs.operator.job(LEASELESS_WORKER_JOB);
     mark("action", `terraform apply -replace=nomad_job.${JOBS.worker}`);
     await settleAllOrThrow([
       terraform.apply("app", { replace: [`nomad_job.${JOBS.worker}`] }),
@@ -74,7 +74,7 @@ export class JobActions {
     return {};
   }
 
-  async scaleToTwo(mark: RecordEvent): Promise<StepResult> {
+  async scaleToTwo(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { operator } = this.at.jobs;
     return this.requestCountOfTwo(
       "job scale to 2",
@@ -84,12 +84,12 @@ export class JobActions {
     );
   }
 
-  async registerCountOfTwo(mark: RecordEvent): Promise<StepResult> {
+  async registerCountOfTwo(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { operator } = this.at.jobs;
     return this.requestCountOfTwo(
       "count 2 is registered",
-      (job) => operator.register(withCount(job, 2)),
-      (job) => operator.register(withCount(job, 1)),
+      (job) => operator.register(withWorkerCount(job, 2)),
+      (job) => operator.register(withWorkerCount(job, 1)),
       mark,
     );
   }
@@ -102,8 +102,8 @@ export class JobActions {
     what: string,
     ask: (job: RegisteredJob) => Promise<void>,
     undo: (job: RegisteredJob) => Promise<void>,
-    mark: RecordEvent,
-  ): Promise<StepResult> {
+    mark: TimelineEventRecorder,
+  ): Promise<DrillStepResult> {
     const both = await this.at.jobs.both();
     mark("action", what);
     const answers = await Promise.all(
@@ -148,8 +148,8 @@ export class JobActions {
   private async register(
     what: string,
     versions: (job: RegisteredJob) => readonly RegisteredJob[],
-    mark: RecordEvent,
-  ): Promise<StepResult> {
+    mark: TimelineEventRecorder,
+  ): Promise<DrillStepResult> {
     const wanted = (await this.at.jobs.both()).flatMap(versions);
     mark("action", what);
     await Promise.all(wanted.map((job) => this.at.jobs.operator.register(job)));

@@ -7,33 +7,33 @@ import { Duration } from "../../contracts/units";
 import { appEnvironment } from "../../constructs/jobs/app-environment";
 import type { Environment } from "../../environments/schema";
 import type { RegisteredJob, RegisteredTask } from "../systems/nomad/operator";
-import { PLAIN_JOB } from "./tick-record";
+import { LEASELESS_WORKER_JOB } from "./tick-record";
 
 /** Job meta key that the drill changes to force a new job version. */
 const VERSION_META = "drill";
 
 /** libfaketime file that sets the wall clock of every process in the container. The monotonic clock is unaffected. */
-export const CLOCK_FILE = "/alloc/data/wall-clock";
+export const FAKETIME_CLOCK_FILE = "/alloc/data/wall-clock";
 const MOVABLE_CLOCK_ENV = {
   LD_PRELOAD: "/usr/local/lib/libfaketime.so.1",
   DONT_FAKE_MONOTONIC: "1",
   FAKETIME_NO_CACHE: "1",
-  FAKETIME_TIMESTAMP_FILE: CLOCK_FILE,
+  FAKETIME_TIMESTAMP_FILE: FAKETIME_CLOCK_FILE,
 } as const;
 const CRASH_ENV = { LAB_FAULT: "crash" } as const;
 const DRILL_ENV_KEYS: ReadonlySet<string> = new Set([...Object.keys(MOVABLE_CLOCK_ENV), ...Object.keys(CRASH_ENV)]);
 
-export const withVersion = (job: RegisteredJob, version: string): RegisteredJob => ({
+export const withForcedJobVersion = (job: RegisteredJob, version: string): RegisteredJob => ({
   ...job,
   Meta: { ...job.Meta, [VERSION_META]: version },
 });
-export const withMovableClock = (job: RegisteredJob): RegisteredJob => withEnv(job, MOVABLE_CLOCK_ENV);
-export const withCrash = (job: RegisteredJob): RegisteredJob => withEnv(job, CRASH_ENV);
-export const withCount = (job: RegisteredJob, count: number): RegisteredJob => ({
+export const withFakeWallClock = (job: RegisteredJob): RegisteredJob => withEnv(job, MOVABLE_CLOCK_ENV);
+export const withCrashingWorker = (job: RegisteredJob): RegisteredJob => withEnv(job, CRASH_ENV);
+export const withWorkerCount = (job: RegisteredJob, count: number): RegisteredJob => ({
   ...job,
   TaskGroups: job.TaskGroups.map((group) => ({ ...group, Count: count })),
 });
-export const hasMovableClock = (job: RegisteredJob): boolean =>
+export const hasFakeWallClock = (job: RegisteredJob): boolean =>
   job.TaskGroups.some(({ Tasks }) => Tasks.some(({ Env }) => Env?.LD_PRELOAD !== undefined));
 
 /**
@@ -77,14 +77,14 @@ function withTasks(job: RegisteredJob, change: (task: RegisteredTask) => Registe
  * @param leased the platform's worker job as registered
  * @param node the preferred node: the leased worker's, so that one fault hits both
  */
-export function plainWorkerJob(leased: RegisteredJob, env: Environment, node: string): RegisteredJob {
+export function buildLeaselessWorkerJob(leased: RegisteredJob, env: Environment, node: string): RegisteredJob {
   const [group] = leased.TaskGroups;
   const task = group.Tasks.find(({ Name }) => Name === JOBS.worker.replace(/^gvfx-/, "")) ?? group.Tasks[0];
   const { image, dns_servers } = task.Config;
   const { Region, Datacenters, Namespace } = leased;
   return {
-    ID: PLAIN_JOB,
-    Name: PLAIN_JOB,
+    ID: LEASELESS_WORKER_JOB,
+    Name: LEASELESS_WORKER_JOB,
     Region,
     Datacenters,
     Namespace,

@@ -5,10 +5,10 @@
 import { JOBS } from "../../contracts/services";
 import type { OperatorActionDependencies } from "./action-dependencies";
 import type { OperatorAction } from "./case";
-import { jumpClock } from "./clock-jump";
+import { injectClockJumps } from "./clock-jump";
 import { JobActions } from "./job-actions";
-import type { RecordEvent, StepResult } from "./drill-lab";
-import { PLAIN_JOB } from "./tick-record";
+import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
+import { LEASELESS_WORKER_JOB } from "./tick-record";
 
 export class LabOperatorActions {
   private readonly onJobs: JobActions;
@@ -17,7 +17,7 @@ export class LabOperatorActions {
     this.onJobs = new JobActions(at);
   }
 
-  async perform(act: OperatorAction, mark: RecordEvent): Promise<StepResult> {
+  async perform(act: OperatorAction, mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { jobs } = this.at;
     switch (act) {
       case "drain":
@@ -45,12 +45,12 @@ export class LabOperatorActions {
       case "replace":
         return this.onJobs.replace(mark);
       case "clock-jump":
-        await jumpClock(this.at, mark);
+        await injectClockJumps(this.at, mark);
         return {};
     }
   }
 
-  private async drain(mark: RecordEvent): Promise<StepResult> {
+  private async drain(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { operator } = this.at.jobs;
     const node = this.at.workerNode();
     mark("action", `${node} is drained`);
@@ -61,11 +61,11 @@ export class LabOperatorActions {
   private async applyToAllocations(
     what: string,
     act: (id: string) => Promise<void>,
-    mark: RecordEvent,
-  ): Promise<StepResult> {
+    mark: TimelineEventRecorder,
+  ): Promise<DrillStepResult> {
     mark("action", what);
     const { jobs } = this.at;
-    const all = [...(await jobs.current(JOBS.worker)), ...(await jobs.current(PLAIN_JOB))];
+    const all = [...(await jobs.current(JOBS.worker)), ...(await jobs.current(LEASELESS_WORKER_JOB))];
     await Promise.all(all.map(({ id }) => act(id)));
     return {};
   }

@@ -8,11 +8,11 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { FaultInjector } from "../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET } from "../lab/break/targets";
-import type { Engine } from "../systems/docker";
+import type { DockerClient } from "../systems/docker";
 import type { Machine } from "../systems/lab/machines";
 import type { LastingFault, MomentaryFault, FaultTarget } from "./case";
-import type { RecordEvent, StepResult } from "./drill-lab";
-import { PLAIN_JOB } from "./tick-record";
+import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
+import { LEASELESS_WORKER_JOB } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
 export interface FaultTargetLocator {
@@ -23,22 +23,22 @@ export interface FaultTargetLocator {
   readonly consulLeader: () => Promise<Machine>;
 }
 
-type ActiveFault = Required<Pick<StepResult, "heal">> & Pick<StepResult, "confirm">;
+type ActiveFault = Required<Pick<DrillStepResult, "heal">> & Pick<DrillStepResult, "confirm">;
 
 /**
  * Time allowed for systemd to notice a killed process. The process exits in milliseconds, but systemd may wait for CPU.
  */
 const PROCESS_EXIT_TIMEOUT = Duration.seconds(5);
 
-export class LabFaults {
+export class LabFaultInjector {
   constructor(
     private readonly breaker: FaultInjector,
-    private readonly engine: Engine,
+    private readonly engine: DockerClient,
     private readonly jobs: WorkerJobs,
     private readonly at: FaultTargetLocator,
   ) {}
 
-  async injectLasting(fault: LastingFault, place: FaultTarget, mark: RecordEvent): Promise<ActiveFault> {
+  async injectLasting(fault: LastingFault, place: FaultTarget, mark: TimelineEventRecorder): Promise<ActiveFault> {
     if (place === "workers") return this.pauseWorkers(mark);
     const name =
       place === "worker-node"
@@ -57,7 +57,7 @@ export class LabFaults {
    * Confirms that Nomad elected a new leader.
    * @throws Error if it did not, because an uninterrupted worker would then prove nothing
    */
-  private async confirmNewLeader(lost: string, mark: RecordEvent): Promise<void> {
+  private async confirmNewLeader(lost: string, mark: TimelineEventRecorder): Promise<void> {
     const leader = await this.at.nomadLeader();
     if (leader === lost)
       throw new ProblemError(
@@ -68,7 +68,7 @@ export class LabFaults {
     mark("seen", `${leader} leads Nomad's servers`);
   }
 
-  async injectMomentary(fault: MomentaryFault, mark: RecordEvent): Promise<void> {
+  async injectMomentary(fault: MomentaryFault, mark: TimelineEventRecorder): Promise<void> {
     const node = this.at.workerNode();
     switch (fault) {
       case "restart-consul-leader": {
@@ -99,7 +99,7 @@ export class LabFaults {
    * Kills a systemd unit's main process with SIGKILL.
    * @throws Error if it was not running or survives, because an uninterrupted worker would then prove nothing
    */
-  private async killUnit(node: Machine, unit: string, title: string, mark: RecordEvent): Promise<void> {
+  private async killUnit(node: Machine, unit: string, title: string, mark: TimelineEventRecorder): Promise<void> {
     const main = async (): Promise<string> =>
       (
         await this.engine.text(["exec", node.container, "systemctl", "show", "--property", "MainPID", "--value", unit])
@@ -124,7 +124,7 @@ export class LabFaults {
   }
 
   /** Kills the main process of both workers' containers: the lease wrapper, and the plain worker itself. */
-  private async killMainProcesses(mark: RecordEvent): Promise<void> {
+  private async killMainProcesses(mark: TimelineEventRecorder): Promise<void> {
     const tasks = await this.listWorkerTasks();
     await Promise.all(
       tasks.map(async ({ job, node, container }) => {
@@ -138,9 +138,9 @@ export class LabFaults {
     );
   }
 
-  private async pauseWorkers(mark: RecordEvent): Promise<ActiveFault> {
+  private async pauseWorkers(mark: TimelineEventRecorder): Promise<ActiveFault> {
     const entries = await this.breaker.break("pause", [JOBS.worker], {}, (line) => mark("fault", line));
-    const plain = await this.jobs.tasks(PLAIN_JOB);
+    const plain = await this.jobs.tasks(LEASELESS_WORKER_JOB);
     for (const { node, container } of plain) await this.engine.inside(node.container).text(["pause", container]);
     const heal = async (): Promise<void> => {
       await this.breaker.heal({ entries }, (line) => mark("heal", line));
@@ -150,7 +150,7 @@ export class LabFaults {
   }
 
   private async listWorkerTasks() {
-    return [...(await this.jobs.tasks(JOBS.worker)), ...(await this.jobs.tasks(PLAIN_JOB))];
+    return [...(await this.jobs.tasks(JOBS.worker)), ...(await this.jobs.tasks(LEASELESS_WORKER_JOB))];
   }
 }
 

@@ -9,28 +9,28 @@ import { connect } from "../systems/connect";
 import { readLabAccess } from "../systems/lab/credentials";
 import { createLabFaultInjector } from "../lab/break/command";
 import type { FaultInjector } from "../lab/break/fault-injector";
-import { Engine } from "../systems/docker";
-import { labMachines, publishedAddress, type Machine } from "../systems/lab/machines";
+import { DockerClient } from "../systems/docker";
+import { listLabMachines, findPublishedPortAddress, type Machine } from "../systems/lab/machines";
 import { readSecretValue } from "../systems/secrets";
-import { labClients } from "../systems/lab/clients";
+import { createLabClients } from "../systems/lab/clients";
 import { collectStatus } from "../lab/status/collect";
 import { Terraform } from "../systems/terraform/terraform";
-import { measurePolicy } from "./analysis";
+import { measureWorkerPolicy } from "./analysis";
 import { setUpCase, type CaseSetupContext } from "./case-setup";
 import { InterRunOverlapTracker } from "./between-runs";
 import { DrillClock } from "./clock";
-import { DatabaseRecord } from "./database";
-import { ExchangeRecord } from "./exchange";
+import { DatabaseDuplicateCounter } from "./database";
+import { ExchangeRecordClient } from "./exchange";
 import { runCleanupSteps } from "./cleanup";
 import { ConsulKeyOverride } from "./consul-key-override";
 import { LabOperatorActions } from "./lab-actions";
-import { LabFaults } from "./lab-faults";
+import { LabFaultInjector } from "./lab-faults";
 import { observeLab } from "./observe";
 import { NomadOperator } from "../systems/nomad/operator";
 import type { RunningWorker, DrillLab } from "./drill-lab";
 import { Interrupted } from "../command/errors";
-import { PLAIN_JOB, TickRecord } from "./tick-record";
-import { TickReader } from "./tick-reader";
+import { LEASELESS_WORKER_JOB, HeartbeatTickStore } from "./tick-record";
+import { HeartbeatTickReader } from "./tick-reader";
 import { WorkerJobs } from "./worker-jobs";
 
 /** A lab that is prepared for a drill, and the function that restores it afterwards. */
@@ -51,7 +51,7 @@ export interface OpenDrillLabOptions {
   readonly signal: AbortSignal;
   readonly say: (line: string) => void;
   /** The container engine. @default the local engine */
-  readonly engine?: Engine;
+  readonly engine?: DockerClient;
   /** Skips setup and health checks, for a caller that only cleans up. @default false */
   readonly bare?: boolean;
 }
@@ -63,12 +63,12 @@ export interface OpenDrillLabOptions {
 export async function openDrillLab(
   env: Environment,
   lab: Lab,
-  { signal, say, engine = new Engine(), bare = false }: OpenDrillLabOptions,
+  { signal, say, engine = new DockerClient(), bare = false }: OpenDrillLabOptions,
 ): Promise<OpenedDrillLab> {
   const access = readLabAccess(env);
-  const machines = labMachines(env, lab);
+  const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
-  const clients = labClients(env, lab, access);
+  const clients = createLabClients(env, lab, access);
   if (!access.nomad || !clients.nomad)
     throw new Error("the jobs are not deployed, so there is no worker to drill; bring the lab up with: npm run lab");
   const breaker = createLabFaultInjector(env, lab, engine);
@@ -79,8 +79,8 @@ export async function openDrillLab(
     engine.text(["version", "--format", "{{.Server.Version}}"]),
   ]);
 
-  const [clock, record, between] = [new DrillClock(), new TickRecord(), new InterRunOverlapTracker()];
-  const reader = new TickReader({ engine, nodes, dataDir: env.nomad.dataDir, record, clock });
+  const [clock, record, between] = [new DrillClock(), new HeartbeatTickStore(), new InterRunOverlapTracker()];
+  const reader = new HeartbeatTickReader({ engine, nodes, dataDir: env.nomad.dataDir, record, clock });
   const wait = (time: Duration): Promise<void> =>
     pause(time.milliseconds, undefined, { signal }).catch(() => {
       throw new Interrupted();
@@ -108,7 +108,7 @@ export async function openDrillLab(
   const problems = async (): Promise<string[]> => platformProblems(env, lab, engine, operator, running);
 
   const io = { workerNode, nomadLeader, consulLeader };
-  const faults = new LabFaults(breaker, engine, jobs, io);
+  const faults = new LabFaultInjector(breaker, engine, jobs, io);
   const acts = new LabOperatorActions({
     jobs,
     engine,
@@ -140,8 +140,8 @@ export async function openDrillLab(
     reader,
     between,
     jobs,
-    exchange: new ExchangeRecord(publishedUrl(exchange, lab.exchange.port)),
-    database: new DatabaseRecord(publishedUrl(dataNode, env.ports.convex)),
+    exchange: new ExchangeRecordClient(publishedUrl(exchange, lab.exchange.port)),
+    database: new DatabaseDuplicateCounter(publishedUrl(dataNode, env.ports.convex)),
     gateways: nodes.map((node) => publishedUrl(node, env.ports.api)),
     token,
     say,
@@ -195,14 +195,14 @@ export async function openDrillLab(
     await reader.waitUntilCaughtUp();
     const to = clock.now();
     const seen = { from, to, events: [], stretches: record.stretches(from, to), connections: [] };
-    const { overlapMs, longestGapMs } = measurePolicy("lease", seen);
+    const { overlapMs, longestGapMs } = measureWorkerPolicy("lease", seen);
     return { twoMs: overlapMs, noneMs: longestGapMs };
   };
   return { scene, workers, close, engineVersion: engineVersion.trim() };
 }
 
 export function publishedUrl(machine: Machine, port: number): string {
-  const address = publishedAddress(machine, port);
+  const address = findPublishedPortAddress(machine, port);
   if (!address)
     throw new Error(
       `port ${port} of ${machine.name} is not published, so the drill cannot query it; add it to lab.published of the environment`,
@@ -216,7 +216,7 @@ export function publishedUrl(machine: Machine, port: number): string {
 async function platformProblems(
   env: Environment,
   lab: Lab,
-  engine: Engine,
+  engine: DockerClient,
   operator: NomadOperator,
   running: (policy: "lease") => readonly RunningWorker[],
 ): Promise<string[]> {
@@ -226,7 +226,7 @@ async function platformProblems(
   ]);
   const workers = running("lease");
   return [
-    ...status.problems.map(({ what }) => what).filter((what) => !what.startsWith(`${PLAIN_JOB}:`)),
+    ...status.problems.map(({ what }) => what).filter((what) => !what.startsWith(`${LEASELESS_WORKER_JOB}:`)),
     ...(deployment === undefined || ["successful", "failed", "cancelled"].includes(deployment)
       ? []
       : [`${JOBS.worker}: its deployment is ${deployment}`]),
@@ -243,7 +243,7 @@ async function prepareLab(
   env: Environment,
   consul: ConsulCluster,
   traffic: ConsulKeyOverride,
-  reader: TickReader,
+  reader: HeartbeatTickReader,
   say: (line: string) => void,
 ): Promise<void> {
   const owner = await new ConsulKeyOverride(consul, kvPaths(env.nomad.namespace).workerOwner).value();
@@ -261,8 +261,8 @@ async function prepareLab(
  * @throws Error if none arrive, for example because the worker is not this version's test double
  */
 async function seen(
-  reader: TickReader,
-  record: TickRecord,
+  reader: HeartbeatTickReader,
+  record: HeartbeatTickStore,
   clock: DrillClock,
   jobs: WorkerJobs,
   wait: (time: Duration) => Promise<void>,

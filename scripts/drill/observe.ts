@@ -2,24 +2,24 @@
 import { JOBS } from "../../contracts/services";
 import type { InterRunOverlapTracker } from "./between-runs";
 import type { DrillClock } from "./clock";
-import type { DatabaseRecord } from "./database";
-import { countOrders, leasedWorkerOrderTimes, type ExchangeRecord } from "./exchange";
-import { startOrders } from "./order-stream";
-import { parseLeasePhases, type WrapperLog } from "./phases";
-import { FROZEN_AFTER_MS, type LeasePhase } from "./result";
-import type { Observation } from "./drill-lab";
-import type { TickReader } from "./tick-reader";
-import type { TickRecord } from "./tick-record";
+import type { DatabaseDuplicateCounter } from "./database";
+import { countOrders, leasedWorkerOrderTimes, type ExchangeRecordClient } from "./exchange";
+import { startOrderStream } from "./order-stream";
+import { parseLeasePhases, type LeaseWrapperLog } from "./phases";
+import { WORKER_FROZEN_AFTER_MS, type LeasePhase } from "./result";
+import type { DrillCaseObservation } from "./drill-lab";
+import type { HeartbeatTickReader } from "./tick-reader";
+import type { HeartbeatTickStore } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
 export interface EvidenceSources {
   readonly clock: Pick<DrillClock, "now" | "toWall" | "fromWall">;
-  readonly record: TickRecord;
-  readonly reader: Pick<TickReader, "waitUntilCaughtUp">;
+  readonly record: HeartbeatTickStore;
+  readonly reader: Pick<HeartbeatTickReader, "waitUntilCaughtUp">;
   readonly between: InterRunOverlapTracker;
   readonly jobs: Pick<WorkerJobs, "allocations" | "log">;
-  readonly exchange: Pick<ExchangeRecord, "connections" | "orders" | "repeatedRequests">;
-  readonly database: Pick<DatabaseRecord, "count">;
+  readonly exchange: Pick<ExchangeRecordClient, "connections" | "orders" | "repeatedRequests">;
+  readonly database: Pick<DatabaseDuplicateCounter, "count">;
   /** API addresses, one per node. */
   readonly gateways: readonly string[];
   readonly token: string;
@@ -36,12 +36,12 @@ const LOG_BYTES = 400_000;
 /** Number of recent allocations whose logs are read, each from its own node. Covers all that one case can create. */
 const MAX_ALLOCATION_LOGS = 8;
 
-export async function observeLab(sources: EvidenceSources): Promise<Observation> {
+export async function observeLab(sources: EvidenceSources): Promise<DrillCaseObservation> {
   const { clock, record, reader, between, exchange, database, gateways, token } = sources;
   const from = clock.now();
   between.begin(from);
   record.discardBefore(Math.min(between.earliestPendingTime(), from - TICK_HISTORY_MS));
-  const orders = startOrders(gateways, token);
+  const orders = startOrderStream(gateways, token);
   return {
     from,
     abandon: async () => {
@@ -57,7 +57,7 @@ export async function observeLab(sources: EvidenceSources): Promise<Observation>
       const leased = stretches.filter(({ policy }) => policy === "lease").sort((a, b) => a.to - b.to);
       const instances = new Set(leased.map(({ instance }) => instance));
       const [connections, seen, repeated, { runWriters, ...counted }, phases] = await Promise.all([
-        exchange.connections(from - FROZEN_AFTER_MS),
+        exchange.connections(from - WORKER_FROZEN_AFTER_MS),
         exchange.orders(from),
         Promise.all(orders.loads.map((load) => exchange.repeatedRequests(load))),
         database.count({ from: clock.toWall(from), to: clock.toWall(to), instances }),
@@ -94,7 +94,7 @@ async function readLeasePhases({ jobs, clock, say }: EvidenceSources, from: numb
     .slice(0, MAX_ALLOCATION_LOGS);
   const logs = await Promise.all(
     allocations.flatMap(({ id, node }) =>
-      (["stdout", "stderr"] as const).map(async (stream): Promise<WrapperLog | undefined> => {
+      (["stdout", "stderr"] as const).map(async (stream): Promise<LeaseWrapperLog | undefined> => {
         const text = await jobs.log(id, stream, LOG_BYTES).catch(() => undefined);
         return text === undefined
           ? undefined

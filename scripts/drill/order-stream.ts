@@ -2,7 +2,7 @@
  * Sends a steady stream of orders through every node's gateway, as users do. Without orders, the check for duplicate
  * orders would prove nothing.
  */
-import { startLoad } from "../lab/load/generator";
+import { startLoadTest } from "../lab/load/generator";
 
 /** Order rate per gateway: enough to cover every second, with negligible load. */
 const ORDERS_PER_SECOND = 1;
@@ -19,10 +19,10 @@ export interface OrderStream {
  * Starts sending orders. Requests to a node that is down fail, and are not retried.
  * @param gateways the gateways' URLs
  */
-export function startOrders(gateways: readonly string[], token: string): OrderStream {
+export function startOrderStream(gateways: readonly string[], token: string): OrderStream {
   const end = new AbortController();
   const loads = gateways.map((url) =>
-    startLoad({
+    startLoadTest({
       url,
       rate: ORDERS_PER_SECOND,
       write: { path: DECISION_PATH, share: 1, body: () => ({ market: { candles: [{ close: 1 }], lastPrice: 2 } }) },

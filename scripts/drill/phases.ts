@@ -10,7 +10,7 @@ const entrySchema = z.object({
   reason: z.string().nullish(),
 });
 
-export interface WrapperLog {
+export interface LeaseWrapperLog {
   readonly node: string;
   readonly allocation: string;
   readonly text: string;
@@ -23,7 +23,7 @@ export interface WrapperLog {
  * @param onClock converts epoch milliseconds to the workers' monotonic clock
  */
 export function parseLeasePhases(
-  { node, allocation, text, whole }: WrapperLog,
+  { node, allocation, text, whole }: LeaseWrapperLog,
   onClock: (wallMs: number) => number,
 ): LeasePhase[] {
   const entries = text.split("\n").flatMap((line) => {

@@ -1,6 +1,6 @@
 /** Shows a drill's progress as lines with elapsed times, plus a live status line on a terminal. */
 
-export interface Progress {
+export interface DrillProgressDisplay {
   readonly begin: (title: string) => void;
   readonly say: (line: string) => void;
   readonly end: (outcome: string, ok: boolean) => void;
@@ -8,7 +8,7 @@ export interface Progress {
   readonly close: () => void;
 }
 
-export interface ProgressProps {
+export interface DrillProgressProps {
   readonly terminal: boolean;
   /** Writes a line. */
   readonly write: (line: string) => void;
@@ -22,13 +22,13 @@ export interface ProgressProps {
 const SECOND_MS = 1_000;
 const CLEAR_LINE = "\r\u001b[2K";
 
-export function drillProgress({
+export function createDrillProgressDisplay({
   terminal,
   write,
   writeRaw = () => undefined,
   columns = 100,
   clock = Date.now,
-}: ProgressProps): Progress {
+}: DrillProgressProps): DrillProgressDisplay {
   const began = clock();
   let title: string | undefined;
   let last = "";

@@ -5,21 +5,21 @@ import { ProblemError } from "../../contracts/problem";
 import { replaceFile } from "../systems/replace-file";
 import type { DrillReport } from "./result";
 
-export const DRILL_FOLDER = ".gvfx/lab/drill";
+export const DRILL_RESULTS_FOLDER = ".gvfx/lab/drill";
 const RESULT_FILE = "result.json";
 
 export class ResultFolder {
   constructor(readonly path: string) {}
 
   /** Creates the results folder for a new drill, named after its start time. */
-  static create(createdAt: string, parent = DRILL_FOLDER): ResultFolder {
+  static create(createdAt: string, parent = DRILL_RESULTS_FOLDER): ResultFolder {
     const path = join(parent, createdAt.replace(/\..*$/, "").replaceAll(":", "-"));
     mkdirSync(path, { recursive: true });
     return new ResultFolder(path);
   }
 
   /** Returns the newest folder that has results. @throws Error if there is none */
-  static newest(parent = DRILL_FOLDER): ResultFolder {
+  static newest(parent = DRILL_RESULTS_FOLDER): ResultFolder {
     const names = existsSync(parent)
       ? readdirSync(parent)
           .filter((name) => existsSync(join(parent, name, RESULT_FILE)))
@@ -42,7 +42,7 @@ export class ResultFolder {
       throw new ProblemError(
         "no-drill",
         { folder: this.path },
-        `${this.path} holds no drill (there is no ${RESULT_FILE} in it); drills are in ${DRILL_FOLDER}`,
+        `${this.path} holds no drill (there is no ${RESULT_FILE} in it); drills are in ${DRILL_RESULTS_FOLDER}`,
       );
     return JSON.parse(readFileSync(file, "utf8")) as DrillReport;
   }

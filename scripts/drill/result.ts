@@ -9,25 +9,25 @@
  * The worker job policies that the drill compares. `lease`: the platform's worker, which must hold a Consul lease.
  * `plain`: the same program under a typical hand-written job, without a lease.
  */
-export const POLICIES = ["lease", "plain"] as const;
-export type Policy = (typeof POLICIES)[number];
+export const WORKER_JOB_POLICIES = ["lease", "plain"] as const;
+export type WorkerJobPolicy = (typeof WORKER_JOB_POLICIES)[number];
 
 /** Interval at which a running worker writes a heartbeat tick, a timestamped line that proves it is running. */
-export const TICK_MS = 100;
+export const HEARTBEAT_TICK_MS = 100;
 /**
  * Pause in heartbeat ticks above which a worker counts as frozen. A busy machine delays a tick by less than these five
  * tick intervals.
  */
-export const FROZEN_AFTER_MS = 500;
+export const WORKER_FROZEN_AFTER_MS = 500;
 /**
  * Longest pause in heartbeat ticks that is attributed to machine load instead of the fault. On two cores, starting a
  * container or an agent was seen to stall a process for 0.6 s.
  */
-export const MAX_STALL_MS = 1_000;
+export const MAX_WORKER_STALL_MS = 1_000;
 
 /** An interval in which one worker process ran without a pause, from its first heartbeat tick to its last. */
-export interface RunningInterval {
-  readonly policy: Policy;
+export interface WorkerRunningInterval {
+  readonly policy: WorkerJobPolicy;
   /** Identifies the worker process by host name, PID and a random part. A restarted worker is a new instance. */
   readonly instance: string;
   /** The machine on which the worker ran. */
@@ -40,7 +40,7 @@ export interface RunningInterval {
 
 /** A worker's WebSocket connection, as recorded by the exchange's test double. */
 export interface ExchangeConnection {
-  readonly policy: Policy;
+  readonly policy: WorkerJobPolicy;
   readonly instance: string;
   readonly from: number;
   /** Time of the worker's last message. A partitioned or dead worker's connection stays open for a while after it. */
@@ -53,11 +53,11 @@ export interface ExchangeConnection {
  * Kind of timeline event: an injected `fault`, an operator `action`, the `heal` that reverts either, or something
  * `seen` by the drill.
  */
-export type EventKind = "fault" | "action" | "heal" | "seen";
+export type DrillEventKind = "fault" | "action" | "heal" | "seen";
 
 export interface DrillEvent {
   readonly at: number;
-  readonly kind: EventKind;
+  readonly kind: DrillEventKind;
   /** One-line description of the event. */
   readonly what: string;
 }
@@ -77,7 +77,7 @@ export interface LeasePhase {
  * Overlap, downtime and restarts of the leased or the plain worker in one run of a drill case, derived from the
  * workers' heartbeat ticks.
  */
-export interface PolicyMeasures {
+export interface WorkerUptimeMeasurements {
   /**
    * Time in which two or more worker processes certainly ran, because each wrote heartbeat ticks before and after it.
    */
@@ -108,10 +108,10 @@ export interface PolicyMeasures {
  * `node-lost`: the gap after a node is lost, whether or not it is the leader.
  * `frozen`: the overlap after a node was paused past its lease.
  */
-export const BOUND_IDS = ["hand-over", "node-lost", "frozen"] as const;
-export type BoundId = (typeof BOUND_IDS)[number];
+export const TIMING_GUARANTEE_IDS = ["hand-over", "node-lost", "frozen"] as const;
+export type TimingGuaranteeId = (typeof TIMING_GUARANTEE_IDS)[number];
 
-export interface Expectation {
+export interface ExpectationResult {
   /** Identifies the kind of expectation. Absent in older reports. */
   readonly id?: string;
   /** The expected result, for example "no worker overlap". */
@@ -123,7 +123,7 @@ export interface Expectation {
    * The measured time and its limit, if the expectation checks a platform guarantee. The report's table of timing
    * margins lists them.
    */
-  readonly bound?: { readonly id: BoundId; readonly measuredMs: number; readonly ofMs: number };
+  readonly bound?: { readonly id: TimingGuaranteeId; readonly measuredMs: number; readonly ofMs: number };
 }
 
 /** Duplicate work counted during a case, at the exchange and in the database. */
@@ -157,7 +157,7 @@ export interface DuplicateCounts {
 }
 
 /** The results of one repetition of a drill case. */
-export interface CaseRun {
+export interface DrillCaseRun {
   readonly caseId: string;
   readonly title: string;
   /** Heading under which the case is listed, for example "Nodes". */
@@ -170,12 +170,12 @@ export interface CaseRun {
   readonly from: number;
   readonly to: number;
   readonly events: readonly DrillEvent[];
-  readonly stretches: readonly RunningInterval[];
+  readonly stretches: readonly WorkerRunningInterval[];
   readonly connections: readonly ExchangeConnection[];
   readonly phases: readonly LeasePhase[];
-  readonly measures: Readonly<Record<Policy, PolicyMeasures>>;
+  readonly measures: Readonly<Record<WorkerJobPolicy, WorkerUptimeMeasurements>>;
   readonly duplicates: DuplicateCounts;
-  readonly expectations: readonly Expectation[];
+  readonly expectations: readonly ExpectationResult[];
   /**
    * Time until the lab was healthy, from when the last fault was reverted or the operator action ended; null after a
    * timeout.
@@ -193,7 +193,7 @@ export interface DrillSettings {
   readonly values: Readonly<Record<string, string>>;
 }
 
-export interface DrillMachine {
+export interface DrillHostInfo {
   readonly cores: number;
   readonly memoryBytes: number;
   readonly kernel: string;
@@ -208,13 +208,15 @@ export interface SkippedRun {
 }
 
 /** A run that an error in the drill aborted, and that was later restarted. */
-export type AbortedRun = Pick<CaseRun, "caseId" | "title" | "repetition" | "startedAt"> & { readonly error: string };
+export type AbortedRun = Pick<DrillCaseRun, "caseId" | "title" | "repetition" | "startedAt"> & {
+  readonly error: string;
+};
 
 /**
  * Results that a resumed drill kept although they were measured at another commit, or with different settings that do
  * not affect their cases.
  */
-export interface EarlierRuns {
+export interface CarriedOverRuns {
   readonly commit: string;
   /** The settings that differed from the report's, by name. */
   readonly values: Readonly<Record<string, string>>;
@@ -229,8 +231,8 @@ export interface DrillReport {
   readonly commit: string;
   /** The drill's settings, with the environment values in effect at `commit`. */
   readonly settings: DrillSettings;
-  readonly machine: DrillMachine;
-  readonly runs: readonly CaseRun[];
+  readonly machine: DrillHostInfo;
+  readonly runs: readonly DrillCaseRun[];
   readonly notRun: readonly SkippedRun[];
   /** Aborted runs that were restarted. Those not yet restarted are still in `runs`. @default none */
   readonly brokeOff?: readonly AbortedRun[];
@@ -238,10 +240,10 @@ export interface DrillReport {
    * Identifies the `runs` that were made before the drill resumed with another commit or other settings.
    * @default none
    */
-  readonly earlier?: readonly EarlierRuns[];
+  readonly earlier?: readonly CarriedOverRuns[];
 }
 
 /** Returns whether a run completed and met all its expectations. */
-export function hasRunPassed({ expectations, error }: CaseRun): boolean {
+export function hasRunPassed({ expectations, error }: DrillCaseRun): boolean {
   return error === null && expectations.length > 0 && expectations.every(({ held }) => held);
 }

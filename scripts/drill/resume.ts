@@ -1,17 +1,17 @@
 /** Decides which runs of a drill are still valid when it resumes with changed environment settings. */
 import type { DrillCase } from "./case";
-import { CASES } from "./cases";
-import type { DrillReport, EarlierRuns } from "./result";
+import { DRILL_CASES } from "./cases";
+import type { DrillReport, CarriedOverRuns } from "./result";
 
 /**
  * Settings that affect only some cases, each with a predicate that selects those cases. Any other setting affects all.
  */
 const CASE_SPECIFIC_SETTINGS: Readonly<Record<string, (drillCase: DrillCase) => boolean>> = {
   // The initial heartbeat TTL that a new Nomad leader grants matters only in cases that lose the leader.
-  "nomad.failoverHeartbeatTtl": mayLoseLeader,
+  "nomad.failoverHeartbeatTtl": mayLoseNomadLeader,
 };
 
-export interface CurrentConditions {
+export interface CurrentCommitAndSettings {
   readonly commit: string;
   readonly values: Readonly<Record<string, string>>;
 }
@@ -23,8 +23,8 @@ export interface CurrentConditions {
  */
 export function carryOverValidRuns(
   report: DrillReport,
-  now: CurrentConditions,
-  cases: readonly DrillCase[] = CASES,
+  now: CurrentCommitAndSettings,
+  cases: readonly DrillCase[] = DRILL_CASES,
 ): DrillReport {
   const then = report.settings.values;
   const changed = [...new Set([...Object.keys(then), ...Object.keys(now.values)])].filter(
@@ -51,7 +51,7 @@ export function carryOverValidRuns(
       Object.entries({ ...differing, ...it.values }).filter(([name, value]) => value !== (now.values[name] ?? "unset")),
     ),
   }));
-  const earlier: EarlierRuns = {
+  const earlier: CarriedOverRuns = {
     commit: report.commit,
     values: differing,
     runs: [...new Set(runs.map(({ caseId }) => caseId))].map((caseId) => ({
@@ -69,7 +69,7 @@ export function carryOverValidRuns(
 }
 
 /** Returns the report without the runs of the given cases, so that they are repeated. Its commit and settings stay. */
-export function withoutRunsOf(report: DrillReport, again: readonly DrillCase[]): DrillReport {
+export function withoutRunsOfCases(report: DrillReport, again: readonly DrillCase[]): DrillReport {
   const ids = new Set(again.map(({ id }) => id));
   if (ids.size === 0) return report;
   return {
@@ -80,7 +80,7 @@ export function withoutRunsOf(report: DrillReport, again: readonly DrillCase[]):
 }
 
 /** Returns whether a case takes down Nomad's leader, or may do so because the leader can be on the worker's node. */
-export function mayLoseLeader({ given, steps }: DrillCase): boolean {
+export function mayLoseNomadLeader({ given, steps }: DrillCase): boolean {
   return steps.some((step) => {
     if (!("fault" in step)) return false;
     if (step.fault === "kill-nomad-agent") return given?.leader === undefined || given.leader === "worker-node";
@@ -92,14 +92,14 @@ export function mayLoseLeader({ given, steps }: DrillCase): boolean {
 }
 
 /** Removes the cases that will be repeated from the records of earlier runs, and drops records that become empty. */
-function withoutRepeatedCases(earlier: readonly EarlierRuns[], again: ReadonlySet<string>): EarlierRuns[] {
+function withoutRepeatedCases(earlier: readonly CarriedOverRuns[], again: ReadonlySet<string>): CarriedOverRuns[] {
   return earlier
     .map((it) => ({ ...it, runs: it.runs.filter(({ caseId }) => !again.has(caseId)) }))
     .filter(({ runs }) => runs.length > 0);
 }
 
 /** Removes from the newest record the runs that an older record already lists. */
-function withoutAlreadyListedRuns(newest: EarlierRuns, older: readonly EarlierRuns[]): EarlierRuns {
+function withoutAlreadyListedRuns(newest: CarriedOverRuns, older: readonly CarriedOverRuns[]): CarriedOverRuns {
   const known = (caseId: string, repetition: number): boolean =>
     older.some(({ runs }) => runs.some((it) => it.caseId === caseId && it.repetitions.includes(repetition)));
   return {

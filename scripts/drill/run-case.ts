@@ -3,11 +3,11 @@
  * evaluates what the workers wrote.
  */
 import { Duration } from "../../contracts/units";
-import { measurePolicy, longestSilenceDuringFault } from "./analysis";
+import { measureWorkerPolicy, longestEventGapDuringFault } from "./analysis";
 import type { DrillCase, CaseStep } from "./case";
 import { evaluateExpectations } from "./expectations";
-import { MAX_STALL_MS, type CaseRun, type DrillEvent } from "./result";
-import type { RecordEvent, DrillLab } from "./drill-lab";
+import { MAX_WORKER_STALL_MS, type DrillCaseRun, type DrillEvent } from "./result";
+import type { TimelineEventRecorder, DrillLab } from "./drill-lab";
 import { Interrupted } from "../command/errors";
 
 /** Baseline period before the fault, in which both workers are seen running. */
@@ -18,7 +18,7 @@ const MIN_HEALTHY_TIME = Duration.seconds(3);
  * Observation time after recovery. A second worker would start within 4 s; the rest shows that the worker outlived that
  * time even if its last ticks stall.
  */
-const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_STALL_MS));
+const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_WORKER_STALL_MS));
 const POLL_INTERVAL = Duration.ms(500);
 /**
  * Time allowed for recovery, as in scripts/lab/outages: twice a Nomad template's longest retry interval, plus time for
@@ -45,10 +45,10 @@ export async function runCase(
   drillCase: DrillCase,
   scene: DrillLab,
   { repetition, say, startedAt }: CaseOptions,
-): Promise<CaseRun> {
+): Promise<DrillCaseRun> {
   const { id: caseId, title, group } = drillCase;
   const events: DrillEvent[] = [];
-  const mark: RecordEvent = (kind, what) => {
+  const mark: TimelineEventRecorder = (kind, what) => {
     events.push({ at: scene.now(), kind, what });
     say(what);
   };
@@ -85,7 +85,7 @@ export async function runCase(
     const to = scene.now();
     const { overlapBeforeMs, lastWorkerRuns, workerOrders, ...evidence } = await observation.end(to);
     const observed = { from, to, events, ...evidence };
-    const measures = { lease: measurePolicy("lease", observed), plain: measurePolicy("plain", observed) };
+    const measures = { lease: measureWorkerPolicy("lease", observed), plain: measureWorkerPolicy("plain", observed) };
     return {
       ...known,
       ...observed,
@@ -98,14 +98,14 @@ export async function runCase(
         refused,
         overlapBeforeMs,
         lastWorkerRuns,
-        silentForMs: longestSilenceDuringFault(workerOrders, events),
+        silentForMs: longestEventGapDuringFault(workerOrders, events),
       }),
       error: null,
     };
   } catch (error) {
     if (error instanceof Interrupted) throw error;
     const observed = { from, to: scene.now(), events, stretches: [], connections: [], phases: [] };
-    const measures = { lease: measurePolicy("lease", observed), plain: measurePolicy("plain", observed) };
+    const measures = { lease: measureWorkerPolicy("lease", observed), plain: measureWorkerPolicy("plain", observed) };
     return {
       ...known,
       ...observed,
@@ -129,7 +129,7 @@ export async function runCase(
 async function performStep(
   step: CaseStep,
   scene: DrillLab,
-  mark: RecordEvent,
+  mark: TimelineEventRecorder,
 ): Promise<{ readonly refused?: string; readonly healedAt?: number }> {
   if ("wait" in step) {
     await scene.wait(step.wait);
@@ -153,7 +153,11 @@ async function performStep(
   return { refused, healedAt };
 }
 
-async function waitForReplacement(scene: DrillLab, before: ReadonlySet<string>, mark: RecordEvent): Promise<void> {
+async function waitForReplacement(
+  scene: DrillLab,
+  before: ReadonlySet<string>,
+  mark: TimelineEventRecorder,
+): Promise<void> {
   const began = scene.now();
   let since: number | undefined;
   while (scene.now() - began < REPLACEMENT_TIMEOUT.milliseconds) {
@@ -170,7 +174,11 @@ async function waitForReplacement(scene: DrillLab, before: ReadonlySet<string>, 
  * Waits until the lab stays healthy. Returns the milliseconds from `healedAt` until it became healthy, or null after a
  * timeout.
  */
-async function waitUntilHealthy(scene: DrillLab, mark: RecordEvent, healedAt = scene.now()): Promise<number | null> {
+async function waitUntilHealthy(
+  scene: DrillLab,
+  mark: TimelineEventRecorder,
+  healedAt = scene.now(),
+): Promise<number | null> {
   const began = scene.now();
   let since: number | undefined;
   let problems: readonly string[] = [];

@@ -3,7 +3,7 @@ import { cpus, release, totalmem } from "node:os";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { run } from "../systems/run";
-import type { DrillMachine } from "./result";
+import type { DrillHostInfo } from "./result";
 
 /** Returns the current commit, with "+changes" if the working tree is dirty, or "unknown" outside a repository. */
 export async function currentCommit(): Promise<string> {
@@ -24,6 +24,6 @@ export function timingSettings({ lease, nomad }: Environment): Record<string, st
   return Object.fromEntries([...times("lease", lease), ...times("nomad", nomad)]);
 }
 
-export function drillMachine(engine: string): DrillMachine {
+export function collectDrillHostInfo(engine: string): DrillHostInfo {
   return { cores: cpus().length, memoryBytes: totalmem(), kernel: release(), engine };
 }

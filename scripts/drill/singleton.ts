@@ -3,18 +3,18 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment, Lab } from "../../environments/schema";
 import type { DrillCase } from "./case";
-import { CASES } from "./cases";
-import { carryOverValidRuns, withoutRunsOf } from "./resume";
-import { currentCommit, drillMachine, timingSettings } from "./run-conditions";
+import { DRILL_CASES } from "./cases";
+import { carryOverValidRuns, withoutRunsOfCases } from "./resume";
+import { currentCommit, collectDrillHostInfo, timingSettings } from "./run-conditions";
 import { runDrill } from "./drill";
 import { openDrillLab, type OpenedDrillLab } from "./local-lab";
-import type { Progress } from "./progress";
-import { reportJson } from "./report/json";
-import { drillPage } from "./report/page";
+import type { DrillProgressDisplay } from "./progress";
+import { serializeFullReport } from "./report/json";
+import { renderDrillReportPage } from "./report/page";
 import type { DrillReport } from "./result";
 import { ResultFolder } from "./result-folder";
 
-export interface SingletonOptions {
+export interface SingletonDrillOptions {
   readonly cases: readonly DrillCase[];
   /** Requested cases that --skip-long skips. The report lists them as not run. */
   readonly leftOut?: readonly DrillCase[];
@@ -27,7 +27,7 @@ export interface SingletonOptions {
   readonly resume?: "its" | "these";
   /** Cases whose runs are repeated when a drill resumes. @default none */
   readonly again?: readonly DrillCase[];
-  readonly progress: Progress;
+  readonly progress: DrillProgressDisplay;
   readonly signal: AbortSignal;
   /** Opens the lab to drill. @default the local lab */
   readonly open?: (...at: Parameters<typeof openDrillLab>) => Promise<Omit<OpenedDrillLab, "workers">>;
@@ -40,13 +40,17 @@ export interface FinishedDrill {
   readonly folder: string;
 }
 
-export async function runSingletonDrill(env: Environment, lab: Lab, options: SingletonOptions): Promise<FinishedDrill> {
+export async function runSingletonDrill(
+  env: Environment,
+  lab: Lab,
+  options: SingletonDrillOptions,
+): Promise<FinishedDrill> {
   const { cases, repetitions, resume: goOn, again = [], progress, signal, open = openDrillLab, parent } = options;
   // Load the earlier drill before changing the lab, so that the command fails immediately if that drill cannot resume.
   const earlier = goOn ? ResultFolder.newest(parent) : undefined;
   const begun =
     earlier &&
-    carryOverValidRuns(withoutRunsOf(earlier.read(), again), {
+    carryOverValidRuns(withoutRunsOfCases(earlier.read(), again), {
       commit: await currentCommit(),
       values: timingSettings(env),
     });
@@ -58,7 +62,7 @@ export async function runSingletonDrill(env: Environment, lab: Lab, options: Sin
       goOn === "these"
         ? { cases, repetitions }
         : {
-            cases: CASES.filter(({ id }) => report.settings.cases.includes(id)),
+            cases: DRILL_CASES.filter(({ id }) => report.settings.cases.includes(id)),
             repetitions: report.settings.repetitions,
           };
     const finished = await runDrill(report, {
@@ -77,14 +81,14 @@ export async function runSingletonDrill(env: Environment, lab: Lab, options: Sin
 
 async function newReport(
   env: Environment,
-  { cases, leftOut = [], repetitions }: Pick<SingletonOptions, "cases" | "leftOut" | "repetitions">,
+  { cases, leftOut = [], repetitions }: Pick<SingletonDrillOptions, "cases" | "leftOut" | "repetitions">,
   { engineVersion }: Pick<OpenedDrillLab, "engineVersion">,
 ): Promise<DrillReport> {
   return {
     createdAt: new Date().toISOString(),
     commit: await currentCommit(),
     settings: { environment: env.name, cases: cases.map(({ id }) => id), repetitions, values: timingSettings(env) },
-    machine: drillMachine(engineVersion),
+    machine: collectDrillHostInfo(engineVersion),
     runs: [],
     notRun: leftOut.map(({ id, title }) => ({ caseId: id, title, why: "skipped by --skip-long: it takes minutes" })),
   };
@@ -93,7 +97,7 @@ async function newReport(
 /** Writes report.html and report.json, and returns the path of report.html. */
 export function writeReport(folder: string, report: DrillReport): string {
   const page = join(folder, "report.html");
-  writeFileSync(page, drillPage(report));
-  writeFileSync(join(folder, "report.json"), reportJson(report));
+  writeFileSync(page, renderDrillReportPage(report));
+  writeFileSync(join(folder, "report.json"), serializeFullReport(report));
   return page;
 }

@@ -3,11 +3,11 @@ import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../contracts/units";
-import type { Engine } from "../systems/docker";
+import type { DockerClient } from "../systems/docker";
 import type { Machine } from "../systems/lab/machines";
 import { pollUntil } from "../command/poll";
 import type { DrillClock } from "./clock";
-import type { TickRecord } from "./tick-record";
+import type { HeartbeatTickStore } from "./tick-record";
 import { parseJson } from "../command/json";
 
 /** Delay before the reader is restarted on a node, for example after the node was stopped. */
@@ -63,21 +63,21 @@ const readerOutputSchema = z.union([
   z.object({ boot: z.string() }),
 ]);
 
-export interface TickReaderProps {
-  readonly engine: Engine;
+export interface HeartbeatTickReaderProps {
+  readonly engine: DockerClient;
   readonly nodes: readonly Machine[];
   /** Nomad's data directory on a node. */
   readonly dataDir: string;
-  readonly record: TickRecord;
+  readonly record: HeartbeatTickStore;
   readonly clock: DrillClock;
 }
 
-export class TickReader {
+export class HeartbeatTickReader {
   private readonly stop = new AbortController();
   private readonly lastScanAt = new Map<string, number>();
   private running: Promise<unknown> = Promise.resolve();
 
-  constructor(private readonly props: TickReaderProps) {}
+  constructor(private readonly props: HeartbeatTickReaderProps) {}
 
   start(): void {
     this.running = Promise.all(this.props.nodes.map((node) => this.follow(node)));

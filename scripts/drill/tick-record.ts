@@ -1,11 +1,19 @@
 /** Stores the workers' heartbeat ticks by file, and derives from them which workers ran when. */
 import { JOBS } from "../../contracts/services";
-import { parseTicks, groupTicksIntoIntervals, type Tick } from "./analysis-ticks";
-import { FROZEN_AFTER_MS, POLICIES, type Policy, type RunningInterval } from "./result";
+import { parseHeartbeatTicks, groupTicksIntoIntervals, type WorkerHeartbeatTick } from "./analysis-ticks";
+import {
+  WORKER_FROZEN_AFTER_MS,
+  WORKER_JOB_POLICIES,
+  type WorkerJobPolicy,
+  type WorkerRunningInterval,
+} from "./result";
 import type { RunningWorker } from "./drill-lab";
 
-export const PLAIN_JOB = `${JOBS.worker}-plain`;
-const POLICY_OF_JOB: Readonly<Record<string, Policy | undefined>> = { [JOBS.worker]: "lease", [PLAIN_JOB]: "plain" };
+export const LEASELESS_WORKER_JOB = `${JOBS.worker}-plain`;
+const POLICY_OF_JOB: Readonly<Record<string, WorkerJobPolicy | undefined>> = {
+  [JOBS.worker]: "lease",
+  [LEASELESS_WORKER_JOB]: "plain",
+};
 
 /**
  * Maximum age of a worker's newest heartbeat tick for it to count as running. Ticks are written every 100 ms, read
@@ -15,11 +23,11 @@ export const MAX_TICK_AGE_MS = 1_000;
 
 interface TickFile {
   readonly node: string;
-  readonly policy: Policy;
-  ticks: Tick[];
+  readonly policy: WorkerJobPolicy;
+  ticks: WorkerHeartbeatTick[];
 }
 
-export function policyOfJob(job: string | undefined): Policy | undefined {
+export function workerPolicyOfJob(job: string | undefined): WorkerJobPolicy | undefined {
   return job === undefined ? undefined : POLICY_OF_JOB[job];
 }
 
@@ -27,22 +35,22 @@ export function policyOfJob(job: string | undefined): Policy | undefined {
  * Returns whether a heartbeat tick file named `.../ticks.<job>.<instance>.log` belongs to the "lease" or the "plain"
  * worker job; undefined for any other job.
  */
-export function policyOfFile(path: string): Policy | undefined {
-  return policyOfJob(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
+export function workerPolicyOfTickFile(path: string): WorkerJobPolicy | undefined {
+  return workerPolicyOfJob(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
 }
 
-export class TickRecord {
+export class HeartbeatTickStore {
   private readonly files = new Map<string, TickFile>();
   /** Invalid lines by file, and how many of them have already been reported. */
   private readonly unreadable = new Map<string, { readonly lines: readonly string[]; readonly told: number }>();
 
   /** Parses and stores complete lines that were appended to a tick file. */
   append(node: string, path: string, text: string): void {
-    const policy = policyOfFile(path);
+    const policy = workerPolicyOfTickFile(path);
     if (!policy) return;
     const key = `${node}:${path}`;
     const file = this.files.get(key) ?? { node, policy, ticks: [] };
-    const { ticks, unreadable } = parseTicks(text);
+    const { ticks, unreadable } = parseHeartbeatTicks(text);
     file.ticks.push(...ticks);
     this.files.set(key, file);
     if (unreadable.length === 0) return;
@@ -75,13 +83,13 @@ export class TickRecord {
   /**
    * Returns every interval in which a worker ran that touches the given time window, without clipping it to the window.
    */
-  stretches(from: number, to: number): RunningInterval[] {
-    return POLICIES.flatMap((policy) =>
+  stretches(from: number, to: number): WorkerRunningInterval[] {
+    return WORKER_JOB_POLICIES.flatMap((policy) =>
       [...this.files.values()]
         .filter((file) => file.policy === policy)
         .flatMap(({ node, ticks }) => groupTicksIntoIntervals(policy, node, ticks)),
     )
-      .filter((stretch) => stretch.to >= from - FROZEN_AFTER_MS && stretch.from <= to)
+      .filter((stretch) => stretch.to >= from - WORKER_FROZEN_AFTER_MS && stretch.from <= to)
       .sort((a, b) => a.from - b.from);
   }
 
@@ -89,7 +97,7 @@ export class TickRecord {
    * Returns a worker job's wall clock minus its monotonic clock in milliseconds, from its newest heartbeat tick;
    * undefined if there is no tick.
    */
-  wallClockOffset(policy: Policy): number | undefined {
+  wallClockOffset(policy: WorkerJobPolicy): number | undefined {
     const last = [...this.files.values()]
       .flatMap((file) => (file.policy === policy ? (file.ticks.at(-1) ?? []) : []))
       .sort((a, b) => b.at - a.at)[0];
@@ -97,7 +105,7 @@ export class TickRecord {
   }
 
   /** Returns the leased or plain workers whose newest heartbeat tick is recent enough for them to count as running. */
-  running(policy: Policy, now: number): RunningWorker[] {
+  running(policy: WorkerJobPolicy, now: number): RunningWorker[] {
     return [...this.files.values()].flatMap(({ node, policy: of, ticks }) => {
       const last = ticks.at(-1);
       return of === policy && last && now - last.at <= MAX_TICK_AGE_MS

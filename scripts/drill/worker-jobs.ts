@@ -1,12 +1,12 @@
 /** Operates on the drill's two Nomad jobs: the platform's leased worker, and the plain worker for comparison. */
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
-import type { Engine } from "../systems/docker";
+import type { DockerClient } from "../systems/docker";
 import type { Machine } from "../systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../systems/nomad/client";
-import { hasDrillChanges, isStoppedOrHasDrillEnv, withoutDrillChanges, plainWorkerJob } from "./job-variants";
+import { hasDrillChanges, isStoppedOrHasDrillEnv, withoutDrillChanges, buildLeaselessWorkerJob } from "./job-variants";
 import type { NomadOperator, RegisteredJob } from "../systems/nomad/operator";
-import { PLAIN_JOB } from "./tick-record";
+import { LEASELESS_WORKER_JOB } from "./tick-record";
 
 export const WORKER_GROUP = "worker";
 const WORKER_TASK = "worker";
@@ -20,10 +20,10 @@ export interface WorkerTask {
 }
 
 /** Thrown when the platform's worker job is not registered in Nomad. Only a deploy can register it. */
-export class WorkerMissing extends Error {
+export class WorkerJobMissing extends Error {
   constructor() {
     super(`${JOBS.worker} is not registered; it is deployed by: npm run lab`);
-    this.name = "WorkerMissing";
+    this.name = "WorkerJobMissing";
   }
 }
 
@@ -31,7 +31,7 @@ export class WorkerJobs {
   constructor(
     private readonly env: Environment,
     private readonly nodes: readonly Machine[],
-    private readonly engine: Engine,
+    private readonly engine: DockerClient,
     private readonly client: NomadClient,
     readonly operator: NomadOperator,
   ) {}
@@ -39,13 +39,13 @@ export class WorkerJobs {
   /** Returns the leased worker's job as registered. @throws WorkerJobMissing */
   async leased(): Promise<RegisteredJob> {
     const job = await this.operator.job(JOBS.worker);
-    if (!job) throw new WorkerMissing();
+    if (!job) throw new WorkerJobMissing();
     return job;
   }
 
   /** Returns both worker jobs as registered, omitting the plain one if it does not exist. */
   async both(): Promise<RegisteredJob[]> {
-    const plain = await this.operator.job(PLAIN_JOB);
+    const plain = await this.operator.job(LEASELESS_WORKER_JOB);
     return [await this.leased(), ...(plain ? [plain] : [])];
   }
 
@@ -54,15 +54,15 @@ export class WorkerJobs {
    */
   async placePlain(node: string): Promise<void> {
     await this.removePlain();
-    await this.operator.register(plainWorkerJob(withoutDrillChanges(await this.leased()), this.env, node));
+    await this.operator.register(buildLeaselessWorkerJob(withoutDrillChanges(await this.leased()), this.env, node));
   }
 
   /** Removes the plain job in any state; does nothing when there is none. */
   async removePlain(): Promise<void> {
     // A paused container cannot be stopped.
-    for (const { node, container } of await this.tasks(PLAIN_JOB))
+    for (const { node, container } of await this.tasks(LEASELESS_WORKER_JOB))
       await this.engine.inside(node.container).call(["unpause", container]);
-    await this.operator.deregister(PLAIN_JOB, true);
+    await this.operator.deregister(LEASELESS_WORKER_JOB, true);
   }
 
   /**

@@ -2,11 +2,11 @@
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
 import { pollUntil } from "../command/poll";
-import { commandHints } from "../systems/connect";
+import { createCommandHints } from "../systems/connect";
 import type { CommandHints, Connection } from "../systems/connection";
 import { observePlatform } from "./status/observation";
 import { assessJobs, platformProblems, type ObservedPlatform, type Problem } from "./status/report";
-import { platformSources } from "./status/sources";
+import { createPlatformStatusClients } from "./status/sources";
 
 /**
  * Time allowed for the platform to become healthy. Terraform does not wait for system jobs, whose images may still be
@@ -32,9 +32,9 @@ export function findDeployProblems(seen: ObservedPlatform, hints: CommandHints):
  * @throws ProblemError listing what is still unhealthy at the deadline
  */
 export async function waitUntilHealthy(connection: Connection, signal: AbortSignal): Promise<string> {
-  const hints = commandHints(connection.env);
+  const hints = createCommandHints(connection.env);
   const seen = await pollUntil(
-    () => observePlatform(platformSources(connection)),
+    () => observePlatform(createPlatformStatusClients(connection)),
     (platform) => findDeployProblems(platform, hints).length === 0,
     { ms: HEALTHY_TIMEOUT.milliseconds, everyMs: POLL_INTERVAL.milliseconds, signal },
   );

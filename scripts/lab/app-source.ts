@@ -5,7 +5,7 @@ import type { ImageRole } from "../../contracts/images";
 import { ProblemError } from "../../contracts/problem";
 import { readText } from "../../contracts/text-file";
 import type { Environment, Lab } from "../../environments/schema";
-import { Engine } from "../systems/docker";
+import { DockerClient } from "../systems/docker";
 import { run } from "../systems/run";
 import { parseList } from "../command/options";
 
@@ -63,14 +63,18 @@ export function readAppSource(variables: Readonly<Record<string, string | undefi
 }
 
 /** Names of the app's images that are built from the checkout. */
-export function checkoutImageNames({ only = Object.values(CHECKOUT_IMAGE_BY_ROLE) }: AppSource): readonly string[] {
+export function listImagesBuiltFromCheckout({
+  only = Object.values(CHECKOUT_IMAGE_BY_ROLE),
+}: AppSource): readonly string[] {
   return only;
 }
 
 /** Returns the local image to push for each role. Images built from a checkout replace the lab's defaults. */
 export function sourceImagesByRole(lab: Lab, source: AppSource | undefined): Readonly<Record<ImageRole, string>> {
   if (!source) return lab.sources;
-  const built = Object.entries(CHECKOUT_IMAGE_BY_ROLE).filter(([, name]) => checkoutImageNames(source).includes(name));
+  const built = Object.entries(CHECKOUT_IMAGE_BY_ROLE).filter(([, name]) =>
+    listImagesBuiltFromCheckout(source).includes(name),
+  );
   return {
     ...lab.sources,
     ...(source.convex ? { convex: source.convex } : {}),
@@ -93,7 +97,7 @@ export async function buildAppImages(
     "--tag",
     APP_SOURCE_TAG,
     "--only",
-    checkoutImageNames(source).join(","),
+    listImagesBuiltFromCheckout(source).join(","),
     "--catalog",
     JSON.stringify({ gold: env.markets.gold, crypto: env.markets.crypto }),
     // A lab has no GPU, and may be unable to reach Google Fonts.
@@ -107,10 +111,10 @@ export async function buildAppImages(
  * Installs the app's real start script on the lab's legacy host. Overwrites the file only while it is still the test
  * double's script, so later edits by the operator are kept.
  */
-export async function installStartScript({ legacy }: Environment, { checkout }: AppSource): Promise<void> {
+export async function installLegacyStartScript({ legacy }: Environment, { checkout }: AppSource): Promise<void> {
   const script = "scripts/daemonize-backend.sh";
   const replace = 'text=$(cat); if grep -q "^# A double" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
-  await new Engine().text(
+  await new DockerClient().text(
     ["exec", "--interactive", containerName("legacy"), "sh", "-ec", replace, `${legacy.checkout}/${script}`],
     {
       input: readText(join(checkout, script)).replaceAll("\r\n", "\n"),

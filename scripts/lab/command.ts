@@ -1,21 +1,21 @@
 /** `gvfx lab`: the whole platform in containers on this machine. */
 import { Command, Option } from "commander";
 import { loadEnvironment } from "../../environments/load";
-import { createActionFactory } from "../systems/command-context";
+import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { requireLab } from "../systems/connect";
-import { formatLabUrls, labUp, formatComponentsTable } from "./up";
+import { formatLabUrls, deployLab, formatLabComponentsTable } from "./up";
 import { readAppSource } from "./app-source";
-import { registerBreak, registerHeal } from "./break/command";
-import { labDown } from "./down";
-import { registerExec } from "./exec";
-import { registerLoad } from "./load/command";
-import { registerLogs } from "./logs";
-import { registerOpen } from "./open";
-import { registerOutages } from "./outages/command";
-import { registerStatus } from "./status/command";
+import { registerBreakCommand, registerHealCommand } from "./break/command";
+import { tearDownLab } from "./down";
+import { registerExecCommand } from "./exec";
+import { registerLoadCommand } from "./load/command";
+import { registerLogsCommand } from "./logs";
+import { registerOpenCommand } from "./open";
+import { registerOutagesCommand } from "./outages/command";
+import { registerLabStatusCommand } from "./status/command";
 import type { StepTiming } from "../procedure/runner";
-import { SIDES, type Side } from "../systems/sides";
+import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 import { declareExitCodes, EXIT } from "../command/exit-codes";
 
 export interface LabDependencies extends CommandIo {
@@ -23,11 +23,11 @@ export interface LabDependencies extends CommandIo {
   readonly terminal?: boolean;
 }
 
-export function labCommand(io: LabDependencies = {}): Command {
+export function createLabCommand(io: LabDependencies = {}): Command {
   const { variables = process.env } = io;
   const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
   const environment = () => loadEnvironment(variables.GVFX_ENV ?? "lab");
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   const command = declareExitCodes(new Command("lab"), { onError: EXIT.failed }).description(
     "run the four stacks in local containers, with doubles for the app, Convex and the exchange",
   );
@@ -40,7 +40,7 @@ export function labCommand(io: LabDependencies = {}): Command {
       new Option(
         "--owner <side>",
         "who runs the worker: nomad always hands it to Nomad, legacy keeps the current owner (default: Nomad, on the first run only)",
-      ).choices(SIDES),
+      ).choices(CUTOVER_SIDES),
     )
     .addHelpText(
       "after",
@@ -49,20 +49,20 @@ export function labCommand(io: LabDependencies = {}): Command {
         "GVFX_LAB_CONVEX=official runs Convex's own image in place of its double, with the checkout's functions.",
     )
     .action(
-      run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: Side }) => {
+      run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: CutoverSide }) => {
         const lab = requireLab(env);
         const appSource = readAppSource(variables);
         if (lab.existing) {
-          await labUp(env, lab, { terminal, write });
+          await deployLab(env, lab, { terminal, write });
           return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");
         }
         write(
-          `The lab "${env.name}" on this machine. What is real, and what is a double:\n${formatComponentsTable(lab, appSource)}\n`,
+          `The lab "${env.name}" on this machine. What is real, and what is a double:\n${formatLabComponentsTable(lab, appSource)}\n`,
         );
         const began = Date.now();
-        const timed = await labUp(env, lab, { appSource, owner, terminal, write });
+        const timed = await deployLab(env, lab, { appSource, owner, terminal, write });
         write(`\nThe lab is up, after ${((Date.now() - began) / 1000).toFixed(0)} s:\n${formatLabUrls(env, lab)}`);
-        if (timings) write(`\n${formatTimingsTable(timed)}`);
+        if (timings) write(`\n${formatStepTimingsTable(timed)}`);
       }),
     );
 
@@ -72,26 +72,26 @@ export function labCommand(io: LabDependencies = {}): Command {
     .option("--stacks", "first destroy the stacks in reverse order, as on real machines", false)
     .action(
       run(async ({ env, write }, { stacks }: { stacks: boolean }) => {
-        await labDown(env, requireLab(env), { stacks, terminal, write });
+        await tearDownLab(env, requireLab(env), { stacks, terminal, write });
       }),
     );
 
   const registers = [
-    registerStatus,
-    registerOpen,
-    registerLogs,
-    registerExec,
-    registerBreak,
-    registerHeal,
-    registerOutages,
-    registerLoad,
+    registerLabStatusCommand,
+    registerOpenCommand,
+    registerLogsCommand,
+    registerExecCommand,
+    registerBreakCommand,
+    registerHealCommand,
+    registerOutagesCommand,
+    registerLoadCommand,
   ];
   for (const register of registers) register(command, environment, { ...io, variables });
   return command;
 }
 
 /** Formats each step's duration as a Markdown table, for docs/guides/lab.md. */
-export function formatTimingsTable(timed: readonly StepTiming[]): string {
+export function formatStepTimingsTable(timed: readonly StepTiming[]): string {
   return [
     "| step | seconds |",
     "|---|---|",

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { environmentSelector } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
-import { Engine } from "../systems/docker";
+import { DockerClient } from "../systems/docker";
 import { SSH_FOLDER } from "../systems/lab/ssh-login";
 import { readLabAccess } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
@@ -16,7 +16,7 @@ import type { Steps } from "../procedure/step";
 import { LAB_STACKS, synthesizeLab } from "./terraform";
 import { Terraform } from "../systems/terraform/terraform";
 
-export interface DownOptions {
+export interface LabTeardownOptions {
   /**
    * Whether to first destroy the four platform stacks in reverse order, as on real machines.
    * @default false, because removing the lab's containers also removes everything deployed in them
@@ -26,10 +26,10 @@ export interface DownOptions {
   readonly write: (line: string) => void;
 }
 
-export async function labDown(
+export async function tearDownLab(
   env: Environment,
   lab: Lab,
-  { stacks = false, terminal, write }: DownOptions,
+  { stacks = false, terminal, write }: LabTeardownOptions,
 ): Promise<StepTiming[]> {
   const terraform = new Terraform(env);
   // A stack that was never deployed has no state, and nothing to destroy.
@@ -82,7 +82,7 @@ async function removeNomadVariables(env: Environment): Promise<string> {
  * Terraform state.
  */
 async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
-  const engine = new Engine();
+  const engine = new DockerClient();
   const prefix = containerName("");
   const containers = await engine.lines(["ps", "--all", "--filter", `name=^${prefix}`, "--format", "{{.Names}}"]);
   if (containers.length > 0) await engine.text(["rm", "--force", "--volumes", ...containers]);

@@ -2,12 +2,12 @@
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
 import { readLabAccess } from "../systems/lab/credentials";
-import { createActionFactory } from "../systems/command-context";
+import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import { Engine } from "../systems/docker";
+import { DockerClient } from "../systems/docker";
 import { requireLab } from "../systems/connect";
-import { labMachines, type Machine } from "../systems/lab/machines";
-import { labClients } from "../systems/lab/clients";
+import { listLabMachines, type Machine } from "../systems/lab/machines";
+import { createLabClients } from "../systems/lab/clients";
 import type { NomadAllocation } from "../systems/nomad/client";
 import { selectTask, resolveJobName, runningTasks } from "../health/inside/tasks";
 import { declareExitCodes } from "../command/exit-codes";
@@ -29,7 +29,7 @@ export interface ExecOptions {
 
 export interface ExecDependencies extends CommandIo {
   /** Docker client. @default the local Docker daemon */
-  readonly engine?: Engine;
+  readonly engine?: DockerClient;
   /** Lists the allocations. @default queries the lab's Nomad */
   readonly allocations?: (env: Environment, lab: Lab) => Promise<readonly NomadAllocation[]>;
   /** Whether to allocate a TTY. @default whether standard input and output are a terminal */
@@ -60,13 +60,13 @@ export function dockerExecArguments(
   return [...exec, fits.node.container, "docker", ...exec, fits.container, ...command];
 }
 
-export function registerExec(lab: Command, environment: () => Environment, io: ExecDependencies = {}): void {
+export function registerExecCommand(lab: Command, environment: () => Environment, io: ExecDependencies = {}): void {
   const {
-    engine = new Engine(),
+    engine = new DockerClient(),
     allocations = listLabAllocations,
     terminal = process.stdin.isTTY && process.stdout.isTTY,
   } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   declareExitCodes(lab.command("exec"), { meanings: "the command's own" })
     .description("run a command on a machine or in a job's container")
     .argument("<machine|job>", "for example device, server-1, gvfx-api")
@@ -83,7 +83,7 @@ export function registerExec(lab: Command, environment: () => Environment, io: E
           choice: { readonly node?: string; readonly task?: string },
         ) => {
           const section = requireLab(env);
-          const machines = labMachines(env, section);
+          const machines = listLabMachines(env, section);
           const isMachine = machines.some((machine) => machine.name === name);
           const running = isMachine || !resolveJobName(name) ? [] : await allocations(env, section);
           return engine.runInteractive(
@@ -95,7 +95,7 @@ export function registerExec(lab: Command, environment: () => Environment, io: E
 }
 
 async function listLabAllocations(env: Environment, lab: Lab): Promise<readonly NomadAllocation[]> {
-  const { nomad } = labClients(env, lab, readLabAccess(env));
+  const { nomad } = createLabClients(env, lab, readLabAccess(env));
   if (!nomad) throw new Error("Nomad is not deployed, so no job runs; bring the lab up with: npm run lab");
   return nomad.allocations();
 }

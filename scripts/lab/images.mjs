@@ -20,7 +20,7 @@ const sources = Object.fromEntries(
 export const LAB_IMAGES = Object.keys(sources);
 
 /** Assembles an image's build context in .gvfx/lab/build/<name>, and returns that folder. */
-export async function buildContext(name) {
+export async function prepareBuildContext(name) {
   const source = sources[name];
   if (!source) throw new Error(`"${name}" is not an image of the lab; choose from ${LAB_IMAGES.join(", ")}`);
   const context = join(root, ".gvfx/lab/build", name);
@@ -66,7 +66,7 @@ function contextHash(folder) {
  * @returns whether the image was built
  */
 export async function buildImage(name, report, { tag = "lab", buildArgs = {} } = {}) {
-  const context = await buildContext(name);
+  const context = await prepareBuildContext(name);
   // Include each base image's context in the hash, so that a changed base rebuilds the images derived from it.
   let contexts = contextHash(context);
   for (const [, base] of readFileSync(join(context, "Dockerfile"), "utf8").matchAll(/^FROM gvfx-lab\/([\w-]+):lab/gm)) {

@@ -1,46 +1,46 @@
 /** `gvfx lab logs`: shows the logs of a machine, one of its systemd units, or a job's tasks. */
 import { Option, type Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
-import { createActionFactory } from "../systems/command-context";
+import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { requireLab } from "../systems/connect";
 import { readLabAccess } from "../systems/lab/credentials";
-import { Engine } from "../systems/docker";
-import { labMachines, type Machine } from "../systems/lab/machines";
-import { labClients } from "../systems/lab/clients";
+import { DockerClient } from "../systems/docker";
+import { listLabMachines, type Machine } from "../systems/lab/machines";
+import { createLabClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
 import { printJobLogs } from "../health/inside/job-logs";
 import { LOG_UNITS, parseLineCount } from "../health/inside/options";
 import { resolveJobName } from "../health/inside/tasks";
 
-export type LogUnit = (typeof LOG_UNITS)[number];
+export type SystemdLogUnit = (typeof LOG_UNITS)[number];
 
 export interface LogOptions {
   readonly follow: boolean;
   /** Number of lines to show from the end of the log. */
   readonly tail: number;
   /** systemd unit to show, on a node or the witness. @default the machine's entire log */
-  readonly unit?: LogUnit;
+  readonly unit?: SystemdLogUnit;
   readonly signal?: AbortSignal;
 }
 
 export interface LogSources {
   /** Docker client. @default the local Docker daemon */
-  readonly engine?: Engine;
+  readonly engine?: DockerClient;
   /** Creates the Nomad client. @default the lab's Nomad, with credentials from the Terraform states */
   readonly nomad?: (env: Environment, lab: Lab) => NomadClient | undefined;
 }
 
 /** Prints the logs of the named machine or job. @throws Error when the name is unknown, or no logs are available */
-export async function writeLogs(
+export async function printLabLogs(
   env: Environment,
   name: string,
   options: LogOptions,
   write: (text: string) => void,
-  { engine = new Engine(), nomad = labNomadClient }: LogSources = {},
+  { engine = new DockerClient(), nomad = labNomadClient }: LogSources = {},
 ): Promise<void> {
   const lab = requireLab(env);
-  const machines = labMachines(env, lab);
+  const machines = listLabMachines(env, lab);
   const machine = machines.find((candidate) => candidate.name === name);
   if (machine) return writeMachineLogs(machine, options, engine, write);
   const job = resolveJobName(name);
@@ -64,7 +64,7 @@ export async function writeLogs(
 async function writeMachineLogs(
   machine: Machine,
   { follow, tail, unit, signal }: LogOptions,
-  engine: Engine,
+  engine: DockerClient,
   write: (line: string) => void,
 ): Promise<void> {
   const { name, role, container } = machine;
@@ -85,7 +85,7 @@ async function writeMachineLogs(
 }
 
 function labNomadClient(env: Environment, lab: Lab): NomadClient | undefined {
-  return labClients(env, lab, readLabAccess(env)).nomad;
+  return createLabClients(env, lab, readLabAccess(env)).nomad;
 }
 
 export interface LogsDependencies extends CommandIo {
@@ -93,7 +93,7 @@ export interface LogsDependencies extends CommandIo {
   readonly sources?: LogSources;
 }
 
-export function registerLogs(lab: Command, environment: () => Environment, io: LogsDependencies = {}): void {
+export function registerLogsCommand(lab: Command, environment: () => Environment, io: LogsDependencies = {}): void {
   lab
     .command("logs")
     .description("show the logs of a machine or a job, including its last failed allocation")
@@ -102,9 +102,9 @@ export function registerLogs(lab: Command, environment: () => Environment, io: L
     .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(parseLineCount).default(100))
     .addOption(new Option("--unit <unit>", "systemd unit on server-1, server-2 or the witness").choices(LOG_UNITS))
     .action(
-      createActionFactory(environment, io, { interrupt: {} })(
+      createCommandActionFactory(environment, io, { interrupt: {} })(
         ({ env, write, signal }, name: string, options: Omit<LogOptions, "signal">) =>
-          writeLogs(env, name, { ...options, signal }, write, io.sources),
+          printLabLogs(env, name, { ...options, signal }, write, io.sources),
       ),
     );
 }

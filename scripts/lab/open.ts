@@ -1,26 +1,30 @@
 /** `gvfx lab open`: prints the lab's URLs and how to log in. */
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
-import { createActionFactory } from "../systems/command-context";
+import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import type { OpenOptions } from "../systems/connection";
+import type { OpenCommandOptions } from "../systems/connection";
 import { requireLab } from "../systems/connect";
-import { formatLabEndpoints, type EndpointSources } from "../systems/lab/endpoints";
+import { formatLabEndpoints, type LabEndpointDependencies } from "../systems/lab/endpoints";
 
-export interface OpenDependencies extends CommandIo {
+export interface OpenCommandDependencies extends CommandIo {
   /** Overrides how credentials are read and written. @default the local lab's files */
-  readonly sources?: EndpointSources;
+  readonly sources?: LabEndpointDependencies;
 }
 
-export function registerOpen(lab: Command, environment: () => Environment, io: OpenDependencies = {}): void {
-  const run = createActionFactory(environment, io);
+export function registerOpenCommand(
+  lab: Command,
+  environment: () => Environment,
+  io: OpenCommandDependencies = {},
+): void {
+  const run = createCommandActionFactory(environment, io);
   lab
     .command("open")
     .description("print the URLs of the UIs and APIs, and how to log in")
     .option("--tokens", "show the tokens too", false)
     .option("--env", "print shell exports instead, tokens included, for nomad, consul, vault and bao", false)
     .action(
-      run(({ env, write }, options: OpenOptions) =>
+      run(({ env, write }, options: OpenCommandOptions) =>
         write(formatLabEndpoints(env, requireLab(env), options, io.sources)),
       ),
     );

@@ -15,7 +15,7 @@ import { Duration } from "../../contracts/units";
 import { updateImageLock } from "../systems/image-lock";
 import { pollUntil } from "../command/poll";
 import { pushWithRetries } from "../deploy/images/push";
-import { Engine, EngineError } from "../systems/docker";
+import { DockerClient, DockerError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
 
 /**
@@ -42,7 +42,11 @@ const DATA_PLANE_IMAGES: readonly ImageRole[] = [...STORAGE_IMAGES, "convex", "b
  * Rewrites an image repository name to use the lab registry's loopback port, which every Docker daemon accepts without
  * TLS.
  */
-export function loopbackRepository(repository: string, { host }: Environment["images"]["registry"], lab: Lab): string {
+export function toLoopbackRepository(
+  repository: string,
+  { host }: Environment["images"]["registry"],
+  lab: Lab,
+): string {
   const published = lab.published.find((port) => port.machine === "registry");
   if (!published)
     throw new Error(
@@ -63,7 +67,7 @@ export class LabRegistry {
     private readonly env: Environment,
     private readonly lab: Lab,
     private readonly sources: Readonly<Record<ImageRole, string>> = lab.sources,
-    private readonly engine = new Engine(),
+    private readonly engine = new DockerClient(),
   ) {
     if (!env.images.lockFile)
       throw new Error(
@@ -170,7 +174,7 @@ export class LabRegistry {
       throw new Error(
         `the image ${source} (${role}) is not in the Docker daemon; build the lab's images with: node scripts/lab/images.mjs`,
       );
-    const repository = loopbackRepository(this.env.images[role], this.env.images.registry, this.lab);
+    const repository = toLoopbackRepository(this.env.images[role], this.env.images.registry, this.lab);
     const named = `${source} ${id}`;
     if (known.digest && known.source === named && (await hasManifest(repository, known.digest, TRANSPORT)))
       return known;
@@ -193,7 +197,7 @@ export class LabRegistry {
 
   /** Waits until the registry responds. @throws Error on timeout */
   private async waitForRegistry(): Promise<void> {
-    const [host] = loopbackRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
+    const [host] = toLoopbackRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
       "/",
     );
     const isUp = await pollUntil(() => isRegistryUp(host, TRANSPORT), Boolean, {
@@ -213,7 +217,7 @@ class NodeImagePuller {
 
   constructor(
     private readonly node: string,
-    private readonly engine: Engine,
+    private readonly engine: DockerClient,
   ) {}
 
   /** Waits until the Docker daemon responds, then records which images it has. */
@@ -223,7 +227,7 @@ class NodeImagePuller {
         await this.engine.text(["info"]);
         break;
       } catch (error) {
-        if (tries >= MAX_READINESS_POLLS || !(error instanceof EngineError))
+        if (tries >= MAX_READINESS_POLLS || !(error instanceof DockerError))
           throw new Error(
             `the Docker daemon on ${this.node} does not respond, so the node cannot run tasks.\nFix: check its log: npm run gvfx -- lab logs ${this.node} --unit docker`,
             { cause: error },

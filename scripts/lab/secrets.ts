@@ -5,7 +5,7 @@
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 import { UnexpectedResponse } from "../systems/http";
-import { requireDerivation, generateSecretValue } from "../keys/secrets/values";
+import { requireSecretDerivationRule, generateSecretValue } from "../keys/secrets/values";
 import type { Endpoint } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
 import type { SecretStore } from "../systems/secret-store";
@@ -47,7 +47,9 @@ export function generateLabSecrets(
 
 function createLabSecretValue(secret: Secret, env: Environment, made: Readonly<Record<string, string>>): string {
   // Secrets that an operator normally supplies are generated too: the test doubles accept any value.
-  return secret.origin === "derived" ? requireDerivation(secret).make(env, made) : generateSecretValue(secret.field);
+  return secret.origin === "derived"
+    ? requireSecretDerivationRule(secret).make(env, made)
+    : generateSecretValue(secret.field);
 }
 
 export class LabSecrets {

@@ -5,7 +5,7 @@ import { loadEnvironment, environmentSelector } from "../../environments/load";
 import { outputFolder } from "../../environments/output";
 import { run } from "../systems/run";
 
-export const OUTPUT_FOLDER = outputFolder("lab");
+export const LAB_SYNTH_OUTPUT_FOLDER = outputFolder("lab");
 /** The lab's stacks in dependency order. */
 export const LAB_STACKS = ["lab", ...STACK_IDS] as const;
 

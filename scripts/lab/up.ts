@@ -10,17 +10,17 @@ import { readLabAccess, readStackOutputs } from "../systems/lab/credentials";
 import {
   sourceImagesByRole,
   buildAppImages,
-  checkoutImageNames,
-  installStartScript,
+  listImagesBuiltFromCheckout,
+  installLegacyStartScript,
   type AppSource,
 } from "./app-source";
 import { UNPINNED_IMAGES, type ImageRole } from "../../contracts/images";
-import { tagToPin } from "../deploy/first/pin-images";
+import { selectImageTagToPin } from "../deploy/first/pin-images";
 import { seedExistingCluster } from "./existing-cluster";
 import { LabRegistry } from "./registry";
-import { convexCli } from "../systems/convex/cli";
-import { convexAccess } from "../systems/convex/access";
-import { Engine } from "../systems/docker";
+import { createConvexCli } from "../systems/convex/cli";
+import { createConvexAccess } from "../systems/convex/access";
+import { DockerClient } from "../systems/docker";
 import { connect } from "../systems/connect";
 import { run } from "../systems/run";
 import { LabSecrets } from "./secrets";
@@ -33,34 +33,34 @@ import { deployStack } from "../deploy/deploy";
 import { terraformBinary } from "../systems/terraform/binary";
 import { Terraform, type AnyStackId } from "../systems/terraform/terraform";
 import { handOverWorkerOnce } from "./worker-owner";
-import { leaseAccess, leaseCommandHints } from "../worker/lease-access";
-import type { Side } from "../systems/sides";
+import { createWorkerLeaseClients, leaseCommandHints } from "../worker/lease-access";
+import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
 import { openClaims } from "../procedure/open-claims";
 
-export interface UpOptions {
+export interface LabDeployOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
   readonly appSource?: AppSource;
   /**
    * Where the worker should run: on Nomad or on the legacy host.
    * @default nomad in a new lab, otherwise unchanged
    */
-  readonly owner?: Side;
+  readonly owner?: CutoverSide;
   readonly terminal: boolean;
   readonly write: (line: string) => void;
 }
 
-export const TIMINGS_FILE = ".gvfx/lab/timings.json";
+export const STEP_TIMINGS_FILE = ".gvfx/lab/timings.json";
 
 /**
  * Builds and deploys the lab.
  * @returns how long each step took
  * @throws Error that names the failed step and the fix; completed steps are kept, and the next run resumes after them
  */
-export async function labUp(
+export async function deployLab(
   env: Environment,
   lab: Lab,
-  { appSource, owner, terminal, write }: UpOptions,
+  { appSource, owner, terminal, write }: LabDeployOptions,
 ): Promise<StepTiming[]> {
   restrictStateFolder(env);
   const registry = new LabRegistry(env, lab, sourceImagesByRole(lab, appSource));
@@ -80,7 +80,7 @@ export async function labUp(
           log: ".gvfx/lab/logs/images.log",
         })),
     },
-    ...(appSource && checkoutImageNames(appSource).length > 0
+    ...(appSource && listImagesBuiltFromCheckout(appSource).length > 0
       ? [
           {
             title: `images of the app at ${appSource.checkout}`,
@@ -101,7 +101,7 @@ export async function labUp(
   const machines: Steps = [
     deploy("lab", "network, nodes, Consul, OpenBao, registry"),
     ...(appSource
-      ? [{ title: "the app's start script to the legacy host", run: () => installStartScript(env, appSource) }]
+      ? [{ title: "the app's start script to the legacy host", run: () => installLegacyStartScript(env, appSource) }]
       : []),
     deploy("foundation", "agents, TLS, ACLs, identities"),
     {
@@ -116,7 +116,10 @@ export async function labUp(
           title: `the functions of ${appSource.checkout} to Convex`,
           run: ({ report }) => {
             const connection = connect(env, {});
-            const cli = convexCli(convexAccess(connection, "nomad"), { variables: process.env, onLine: report });
+            const cli = createConvexCli(createConvexAccess(connection, "nomad"), {
+              variables: process.env,
+              onLine: report,
+            });
             return cli.deploy(appSource.checkout);
           },
         },
@@ -124,7 +127,7 @@ export async function labUp(
     : [];
   // Each stack is synthesized when the digests of its images are known.
   const synth = { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) };
-  const tagOf = (role: ImageRole): string => tagToPin(role, UNPINNED_IMAGES);
+  const tagOf = (role: ImageRole): string => selectImageTagToPin(role, UNPINNED_IMAGES);
   const existing: Steps = [
     deploy("lab", "network, machines with Consul and Nomad, registry"),
     { title: "all images to the registry", run: ({ report }) => registry.publish(tagOf, report) },
@@ -153,7 +156,7 @@ export async function labUp(
       title: "worker: its owner",
       run: ({ report }) => {
         const connection = connect(env, {});
-        const { sources } = leaseAccess(connection);
+        const { sources } = createWorkerLeaseClients(connection);
         return handOverWorkerOnce(sources, {
           choice: owner,
           commands: leaseCommandHints(env),
@@ -171,7 +174,7 @@ export async function labUp(
   const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
   const timings = await runProcedure({ steps }, { reporter });
   mkdirSync(".gvfx/lab", { recursive: true });
-  writeFileSync(TIMINGS_FILE, `${JSON.stringify(timings, null, 2)}\n`);
+  writeFileSync(STEP_TIMINGS_FILE, `${JSON.stringify(timings, null, 2)}\n`);
   return timings;
 }
 
@@ -198,7 +201,7 @@ async function checkLabPrerequisites(env: Environment, lab: Lab): Promise<void> 
       () => undefined,
       (error: Error) => error.message,
     );
-  const engine = new Engine();
+  const engine = new DockerClient();
   const [docker, terraform, ssh] = await Promise.all([
     engine.text(["info"]).then(
       () => undefined,
@@ -234,16 +237,16 @@ async function checkLabPrerequisites(env: Environment, lab: Lab): Promise<void> 
 }
 
 /** Returns the subnet of an existing lab network if it differs from the environment's. */
-async function findConflictingSubnet(engine: Engine, { network }: Lab): Promise<string | undefined> {
+async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Promise<string | undefined> {
   const subnet = "{{(index .IPAM.Config 0).Subnet}}";
   const { status, output } = await engine.call(["network", "inspect", "--format", subnet, network.name]);
   return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
 }
 
 /** Formats a table of which lab components are real and which are test doubles. */
-export function formatComponentsTable(lab: Lab, appSource?: AppSource): string {
+export function formatLabComponentsTable(lab: Lab, appSource?: AppSource): string {
   const real = appSource
-    ? checkoutImageNames(appSource).flatMap((image) => (image === "backend" ? ["api", "worker"] : [image]))
+    ? listImagesBuiltFromCheckout(appSource).flatMap((image) => (image === "backend" ? ["api", "worker"] : [image]))
     : [];
   const doubles = ["api", "frontend", "rl-service", "worker"].filter((service) => !real.includes(service));
   const rows: readonly (readonly [string, string])[] = [

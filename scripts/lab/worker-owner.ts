@@ -10,17 +10,17 @@ import { UserError } from "../command/errors";
 import { workerLabel, type LeaseCommandHints } from "../worker/assess";
 import { formatElapsed } from "../command/format";
 import { handOverWorker, type HandoverOptions } from "../worker/handover";
-import type { LeaseSources, OwnerKey } from "../worker/sources";
-import type { Side } from "../systems/sides";
+import type { LeaseStateApi, OwnerKey } from "../worker/sources";
+import type { CutoverSide } from "../systems/sides";
 import { formatHandoverResult } from "../worker/text";
 
-export interface OwnerStepOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {
+export interface InitialHandoverOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {
   readonly commands: LeaseCommandHints;
   /**
    * Value of `--owner`: "nomad" always hands the worker to Nomad, "legacy" keeps the current owner.
    * @default hand over on the first run only
    */
-  readonly choice: Side | undefined;
+  readonly choice: CutoverSide | undefined;
   /**
    * Stops a legacy worker that runs without the worker lease, and would therefore keep running alongside Nomad's
    * worker. A newly created legacy host starts such a worker.
@@ -36,8 +36,8 @@ export interface OwnerStepOptions extends Pick<HandoverOptions, "now" | "wait" |
  * @throws Error when Nomad owns the worker and it does not start in time
  */
 export async function handOverWorkerOnce(
-  sources: LeaseSources,
-  { choice, commands, stopLegacy, ...options }: OwnerStepOptions,
+  sources: LeaseStateApi,
+  { choice, commands, stopLegacy, ...options }: InitialHandoverOptions,
 ): Promise<string> {
   const { owner } = await sources.readKeys();
   if (!owner)
@@ -67,7 +67,7 @@ export async function handOverWorkerOnce(
   throw new Error(formatHandoverResult(result, "nomad", commands));
 }
 
-function shouldHandOverToNomad(owner: OwnerKey, choice: Side | undefined): boolean {
+function shouldHandOverToNomad(owner: OwnerKey, choice: CutoverSide | undefined): boolean {
   if (choice !== undefined) return choice === "nomad";
   return owner.value === "nomad" || (owner.value === "legacy" && owner.untouched);
 }

@@ -1,15 +1,15 @@
 /** The commands and runbook pages that the migration registers with the CLI. */
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
-import { setImpliedClaimReader } from "../procedure/open-claims";
+import { setLedgerClaimReader } from "../procedure/open-claims";
 import { cutoverCommand } from "./cutover/command";
-import { readImpliedCutoverClaim } from "./cutover/half-done";
+import { inferCutoverClaimFromLedger } from "./cutover/half-done";
 import { moveCommands } from "./data-move/command";
 import { renderMigrationRunbooks } from "./runbooks";
 
 export const migration = {
   commands(environment: () => Environment): Command[] {
-    setImpliedClaimReader(readImpliedCutoverClaim);
+    setLedgerClaimReader(inferCutoverClaimFromLedger);
     return [cutoverCommand(environment)];
   },
   dataCommands: moveCommands,

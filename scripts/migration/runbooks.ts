@@ -6,7 +6,7 @@ import { TRIGGER_DESCRIPTIONS } from "./cutover/triggers";
 import { FAILOVER_BUDGET_TEXT, FAILOVER_BUDGET } from "./cutover/watch-progress";
 import { moveSettings } from "./data-move/settings";
 import { renderDataMoveRunbook } from "./data-move/runbook";
-import { FOOTER, renderStep, RUNBOOKS_FOLDER, type Page } from "../build/runbooks/pages";
+import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type Page } from "../build/runbooks/pages";
 
 /**
  * Renders the data move, cutover and rollback runbooks.
@@ -92,7 +92,7 @@ function renderCutoverRunbook(env: Environment): string {
       ([name, { threshold, window, minimumSamples, missingData }]) =>
         `| \`${name}\` | ${TRIGGER_DESCRIPTIONS[name as keyof typeof TRIGGER_DESCRIPTIONS]} | ${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
     ),
-    ...FOOTER,
+    ...GENERATED_PAGE_FOOTER,
   ].join("\n");
 }
 
@@ -125,7 +125,7 @@ function renderRollbackRunbook(env: Environment): string {
     "## Verification",
     "",
     `The command exits with 0, and \`${status}\` reports \`rolled back\`.`,
-    ...FOOTER,
+    ...GENERATED_PAGE_FOOTER,
   ].join("\n");
 }
 

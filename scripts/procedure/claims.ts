@@ -204,7 +204,11 @@ export function blocksDeploy({ kind, deployable = [] }: Claim, stacks: readonly 
  * Describes each claim of resumable work, with the command that resumes it.
  * @param except ids of claims to omit
  */
-export function listUnfinished(claims: readonly Claim[], gvfx: string, except: readonly string[] = []): string[] {
+export function describeUnfinishedClaims(
+  claims: readonly Claim[],
+  gvfx: string,
+  except: readonly string[] = [],
+): string[] {
   return claims
     .filter(({ id, kind }) => CLAIM_RULES[kind].resume !== undefined && !except.includes(id))
     .map((claim) => `${formatClaim(claim)} is unfinished; resume it: ${resumeCommand(claim, gvfx)}`);

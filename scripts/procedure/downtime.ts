@@ -11,6 +11,6 @@ export const RESTART_DOWNTIME = Duration.minutes(3);
 const SINGLE_REPLICA_JOBS: readonly string[] = [JOBS.worker, JOBS.postgres, JOBS.objectstore, JOBS.convex];
 
 /** Returns whether restarting a job causes downtime. The worker and the data plane have no second replica. */
-export function needsDowntime(job: string): boolean {
+export function restartCausesDowntime(job: string): boolean {
   return SINGLE_REPLICA_JOBS.includes(job);
 }

@@ -1,13 +1,13 @@
 /** Shows all steps as a live list at a terminal. listr2 only draws: each of its tasks waits for the runner's step. */
 import type { ListrTask } from "listr2";
 import { listenForNotices } from "../command/notices";
-import { formatDoneStep, type Reporter, type StepDisplay } from "./reporter";
+import { formatDoneStep, type StepReporter, type StepDisplay } from "./reporter";
 import type { Step, Steps } from "./step";
 
 const REDRAW_MS = 1_000;
 
 /** Creates a reporter that shows the steps as a live list. Steps that are planned during the run are not listed. */
-export async function createListReporter(steps: Steps): Promise<Reporter> {
+export async function createListReporter(steps: Steps): Promise<StepReporter> {
   // Loaded on demand: output to a pipe does not need it.
   const { Listr } = await import("listr2");
   const waiting: Row[] = [];

@@ -9,7 +9,7 @@ export interface HeldMutex {
 }
 
 /** The state in which a run leaves the system. It determines what happens to the claim. */
-export type EndState =
+export type ProcedureEndState =
   /** Nothing is half done, by this run or an earlier one. The claim is released. */
   | { readonly state: "done" }
   /** The procedure changed nothing. A claim that it took over from an earlier run is restored as suspended. */
@@ -17,7 +17,7 @@ export type EndState =
   /** The claim is suspended, and blocks other procedures until this one is resumed or undone. */
   | ({ readonly state: "half-done" } & Pick<Claim, "deployable">);
 
-export interface Locks {
+export interface ProcedureLockOptions {
   /** Acquires the mutex that excludes a second process of the same procedure. The mutex is always released. */
   readonly mutex?: () => HeldMutex | Promise<HeldMutex>;
   /** Checks that run under the mutex but before the claim is taken, so that a refusal leaves no claim. */
@@ -32,7 +32,7 @@ export interface Locks {
   /** Treats a lost claim as an interrupt. @default false: stopping midway would do more harm than continuing */
   readonly stopOnLostClaim?: boolean;
   /** Determines the state that the run leaves behind. If it throws, the work counts as half done. @default done */
-  readonly endState?: (failed: boolean) => EndState | Promise<EndState>;
+  readonly endState?: (failed: boolean) => ProcedureEndState | Promise<ProcedureEndState>;
 }
 
 /** The part of a held claim that the running work may use. It cannot release or suspend the claim. */
@@ -48,7 +48,7 @@ export interface LockScope {
 
 /** Runs `work` under the locks. Work that has steps goes through `runProcedure` instead. */
 export async function withLocks<T>(
-  locks: Locks,
+  locks: ProcedureLockOptions,
   work: (scope: LockScope) => Promise<T>,
   interrupt?: AbortSignal,
 ): Promise<T> {
@@ -86,7 +86,7 @@ export async function withLocks<T>(
   }
 }
 
-async function readEndState({ endState }: Locks, failed: boolean): Promise<EndState> {
+async function readEndState({ endState }: ProcedureLockOptions, failed: boolean): Promise<ProcedureEndState> {
   try {
     return (await endState?.(failed)) ?? { state: "done" };
   } catch {
@@ -94,7 +94,7 @@ async function readEndState({ endState }: Locks, failed: boolean): Promise<EndSt
   }
 }
 
-function endClaim(claim: HeldClaim, end: EndState): Promise<void> {
+function endClaim(claim: HeldClaim, end: ProcedureEndState): Promise<void> {
   switch (end.state) {
     case "done":
       return claim.release();

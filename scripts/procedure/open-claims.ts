@@ -20,7 +20,7 @@ let readImpliedClaim: ClaimReader | undefined;
  * Registers the function that derives a cutover's claim from its ledger, because release 10bdb83 stored no such claim.
  * The migration extension calls this.
  */
-export function setImpliedClaimReader(reader: ClaimReader): void {
+export function setLedgerClaimReader(reader: ClaimReader): void {
   readImpliedClaim = reader;
 }
 
@@ -69,7 +69,7 @@ export interface ClaimContext extends Pick<CommandContext, "connection" | "logEr
   readonly ask?: (question: string) => Promise<string>;
 }
 
-export function yesOption(): Option {
+export function continueWithoutClaimOption(): Option {
   return new Option("-y, --yes", "continue even if the claims cannot be read").default(false);
 }
 
@@ -78,7 +78,7 @@ export function yesOption(): Option {
  * @returns undefined if the claims cannot be read and the operator chose to continue
  * @throws UserError if another claim conflicts, or the operator did not confirm
  */
-export function claimOrConfirm(
+export function takeClaimOrConfirmSkip(
   task: ClaimContext,
   kind: ClaimKind,
   id?: string,
@@ -87,7 +87,7 @@ export function claimOrConfirm(
   return takeOrConfirm(task, () => openClaims(task.connection, task.logError).take(kind, id, locked));
 }
 
-/** Like {@link claimOrConfirm}, for a command that applies `stacks`. */
+/** Like {@link takeClaimOrConfirmSkip}, for a command that applies `stacks`. */
 export function claimForDeploy(
   task: ClaimContext,
   stacks: readonly string[],
@@ -102,7 +102,7 @@ export async function withClaim<T>(
   kind: ClaimKind,
   work: (signal: AbortSignal, claim: ActiveClaim | undefined) => Promise<T>,
 ): Promise<T> {
-  const locks = { claim: () => claimOrConfirm(task, kind), stopOnLostClaim: true };
+  const locks = { claim: () => takeClaimOrConfirmSkip(task, kind), stopOnLostClaim: true };
   return withLocks(locks, ({ signal, claim }) => work(signal, claim), task.signal);
 }
 

@@ -2,7 +2,7 @@
 import type { Progress } from "../command/progress";
 import type { Step, StepContext } from "./step";
 
-export interface Reporter {
+export interface StepReporter {
   start(step: Step): StepDisplay | undefined;
   close?(): Promise<void>;
 }
@@ -13,12 +13,12 @@ export interface StepDisplay extends Partial<Pick<StepContext, "report" | "advan
 }
 
 /** Prints each step's title as it begins. */
-export function createTitleReporter(write: (line: string) => void): Reporter {
+export function createTitleReporter(write: (line: string) => void): StepReporter {
   return { start: ({ title }) => void write(title) };
 }
 
 /** Prints a line with the elapsed time when a step begins, and another when it ends. */
-export function createLogReporter(write: (line: string) => void): Reporter {
+export function createLogReporter(write: (line: string) => void): StepReporter {
   const began = Date.now();
   const log = (text: string): void => write(`[${((Date.now() - began) / 1_000).toFixed(0).padStart(4)} s] ${text}`);
   return {
@@ -33,7 +33,7 @@ export function createLogReporter(write: (line: string) => void): Reporter {
 }
 
 /** Shows each step as a progress bar. */
-export function createBarReporter(progress: Progress, formatFailure = (_: Error) => "aborted"): Reporter {
+export function createBarReporter(progress: Progress, formatFailure = (_: Error) => "aborted"): StepReporter {
   return {
     start({ title, total }) {
       const bar = progress.step(title, total);

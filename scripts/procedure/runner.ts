@@ -3,15 +3,15 @@ import { Interrupted } from "../command/errors";
 import { withInterruptSignal } from "../command/interrupt";
 import { settleAll } from "../command/settle";
 import type { StepJournal } from "./journal";
-import { withLocks, type Locks, type LockScope } from "./lock-lifetime";
-import type { Reporter } from "./reporter";
-import type { Downtime, Step, Steps } from "./step";
+import { withLocks, type ProcedureLockOptions, type LockScope } from "./lock-lifetime";
+import type { StepReporter } from "./reporter";
+import type { PlannedDowntime, Step, Steps } from "./step";
 
 /**
  * A procedure's steps, locks and hooks. All hooks run under the locks, and stop the procedure by throwing. Their `step`
  * argument is the step's id.
  */
-export interface Procedure<Result = unknown> extends Locks {
+export interface Procedure<Result = unknown> extends ProcedureLockOptions {
   readonly steps: Steps<Result>;
   readonly journal?: StepJournal<Result>;
   /** Runs before the step is recorded as begun. */
@@ -33,7 +33,7 @@ export interface RunOptions {
    */
   readonly trapInterrupt?: (notice: string) => void;
   /** Displays the steps' progress. @default the steps print their own output */
-  readonly reporter?: Reporter;
+  readonly reporter?: StepReporter;
 }
 
 export interface StepTiming {
@@ -64,11 +64,11 @@ async function runSteps<Result>(
   procedure: Procedure<Result>,
   scope: LockScope,
   signal: AbortSignal,
-  reporter: Reporter | undefined,
+  reporter: StepReporter | undefined,
 ): Promise<StepTiming[]> {
   const { journal } = procedure;
   const timings: StepTiming[] = [];
-  let downtime: Downtime | undefined;
+  let downtime: PlannedDowntime | undefined;
   await runSequence(procedure.steps);
   await procedure.onSuccess?.(scope);
   return timings;
@@ -119,7 +119,7 @@ async function runSteps<Result>(
    * Records the next step's planned downtime in the procedure's claim. The downtimes of consecutive steps join without
    * a gap; the first step without a downtime ends it.
    */
-  async function declareDowntime(next: Downtime | undefined): Promise<void> {
+  async function declareDowntime(next: PlannedDowntime | undefined): Promise<void> {
     if (!next) await scope.claim?.endDowntime();
     else if (next !== downtime) await scope.claim?.beginDowntime(next.reason, next.atMost);
     downtime = next;

@@ -12,7 +12,7 @@ export interface Step<Result = unknown> {
    * Planned downtime during the step. Consecutive steps with the same object share one deadline.
    * @default none: the guardian pages if the worker stops
    */
-  readonly downtime?: Downtime;
+  readonly downtime?: PlannedDowntime;
   /** Size of the work, in the unit of `advance`. @default unknown */
   readonly total?: number;
   /** Whether to omit the step from the progress display. @default false */
@@ -30,7 +30,7 @@ export type Steps<Result = unknown> = readonly (
 )[];
 
 /** A planned stop of the worker or the data plane. */
-export interface Downtime {
+export interface PlannedDowntime {
   readonly reason: string;
   readonly atMost: Duration;
 }
@@ -42,7 +42,7 @@ export interface StepContext extends LockScope {
 }
 
 /** Operator-facing description of a step, shared by error messages, `gvfx cutover status` and the runbooks. */
-export interface StepText {
+export interface StepRunbookText {
   readonly title: string;
   /** The condition that holds once the step has passed. */
   readonly proves: string;

@@ -2,16 +2,16 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ProblemError } from "../../contracts/problem";
-import type { Variables } from "../command/io";
+import type { ProcessEnvVariables } from "../command/io";
 import type { TransportOptions } from "./http";
 
 export type ReadFile = (path: string) => string;
 type Product = "CONSUL" | "NOMAD" | "VAULT";
 
 /** TLS and basic auth settings of a client. Excludes the CA, which each product looks up differently. */
-export type ClientSettings = Pick<TransportOptions, "serverName" | "cert" | "key" | "skipVerify" | "auth">;
+export type ClientTlsAndAuthSettings = Pick<TransportOptions, "serverName" | "cert" | "key" | "skipVerify" | "auth">;
 
-export function readVariable(variables: Variables, name: string): string | undefined {
+export function readVariable(variables: ProcessEnvVariables, name: string): string | undefined {
   return variables[name]?.trim() || undefined;
 }
 
@@ -24,7 +24,7 @@ export function refuseVariable(name: string, problem: string, fix: string = `uns
 }
 
 /** Parses a boolean environment variable, accepting the spellings of Go's ParseBool. */
-export function readBoolean(variables: Variables, name: string): boolean | undefined {
+export function readBooleanVariable(variables: ProcessEnvVariables, name: string): boolean | undefined {
   const value = readVariable(variables, name);
   if (value === undefined) return undefined;
   if (/^(1|t|true|0|f|false)$/i.test(value)) return /^[1t]/i.test(value);
@@ -32,7 +32,7 @@ export function readBoolean(variables: Variables, name: string): boolean | undef
 }
 
 /** Reads the file that a variable names; undefined when it is not set. */
-export function readFileFromVariable(variables: Variables, name: string, read: ReadFile): string | undefined {
+export function readFileFromVariable(variables: ProcessEnvVariables, name: string, read: ReadFile): string | undefined {
   const path = readVariable(variables, name);
   try {
     return path && read(path);
@@ -46,7 +46,11 @@ export function readFileFromVariable(variables: Variables, name: string, read: R
 }
 
 /** Reads the CA from the product's `_CACERT` file, or else from its `_CAPATH` folder. */
-export function readProductCa(product: Product, variables: Variables, readFile: ReadFile): string | undefined {
+export function readCaFromVariables(
+  product: Product,
+  variables: ProcessEnvVariables,
+  readFile: ReadFile,
+): string | undefined {
   return (
     readFileFromVariable(variables, `${product}_CACERT`, readFile) ??
     (product === "VAULT" ? readVariable(variables, "VAULT_CACERT_BYTES") : undefined) ??
@@ -66,11 +70,11 @@ function readCaFolder(folder: string, readFile: ReadFile): string {
 }
 
 /** Reads a product's TLS and basic auth settings from its environment variables. @returns undefined when none is set */
-export function readClientSettings(
+export function readTlsAndAuthSettings(
   product: Product,
-  variables: Variables,
+  variables: ProcessEnvVariables,
   readFile: ReadFile,
-): ClientSettings | undefined {
+): ClientTlsAndAuthSettings | undefined {
   const names = [`${product}_CLIENT_CERT`, `${product}_CLIENT_KEY`];
   const [cert, key] = names.map((name) => readFileFromVariable(variables, name, readFile));
   if ((cert === undefined) !== (key === undefined)) {
@@ -79,8 +83,8 @@ export function readClientSettings(
   }
   const skipVerify =
     product === "CONSUL"
-      ? readBoolean(variables, "CONSUL_HTTP_SSL_VERIFY") === false
-      : readBoolean(variables, `${product}_SKIP_VERIFY`);
+      ? readBooleanVariable(variables, "CONSUL_HTTP_SSL_VERIFY") === false
+      : readBooleanVariable(variables, `${product}_SKIP_VERIFY`);
   const login = product === "VAULT" ? undefined : readVariable(variables, `${product}_HTTP_AUTH`);
   const settings = Object.entries({
     cert,
@@ -93,7 +97,7 @@ export function readClientSettings(
 }
 
 /** Reads the Consul token. As in Consul's CLI, a non-empty CONSUL_HTTP_TOKEN_FILE overrides CONSUL_HTTP_TOKEN. */
-export function readConsulToken(variables: Variables, readFile: ReadFile): string | undefined {
+export function readConsulToken(variables: ProcessEnvVariables, readFile: ReadFile): string | undefined {
   return (
     readFileFromVariable(variables, "CONSUL_HTTP_TOKEN_FILE", readFile)?.trim() ||
     readVariable(variables, "CONSUL_HTTP_TOKEN")

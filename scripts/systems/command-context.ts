@@ -2,13 +2,13 @@
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { runAction, type ActionOptions, type HandlerResult } from "../command/action";
-import { resolveIo, type CommandIo, type ResolvedIo } from "../command/io";
+import { resolveIo, type CommandIo, type ResolvedCommandIo } from "../command/io";
 import { connect } from "./connect";
 import type { Connection } from "./connection";
 import { refuseExampleEnvironment } from "./example-guard";
 
 /** The context passed to a command's handler. `env` and `connection` are loaded on first use. */
-export interface CommandContext extends ResolvedIo {
+export interface CommandContext extends ResolvedCommandIo {
   readonly env: Environment;
   readonly connection: Connection;
   /** Aborted by an interrupt, if the command sets the `interrupt` option. */
@@ -19,16 +19,16 @@ export type Handler<Args extends unknown[]> = (context: CommandContext, ...args:
 export type CommandOptions = ActionOptions<CommandContext>;
 
 /** Wraps a handler for Commander's `action()`. */
-export type ActionFactory = <Args extends unknown[]>(
+export type CommandActionFactory = <Args extends unknown[]>(
   handler: Handler<Args>,
   options?: CommandOptions,
 ) => (...args: [...Args, Command]) => Promise<void>;
 
-export function createActionFactory(
+export function createCommandActionFactory(
   environment: () => Environment,
   io: CommandIo = {},
   defaults: CommandOptions = {},
-): ActionFactory {
+): CommandActionFactory {
   const createContext = (command: Command, signal: AbortSignal): CommandContext => {
     let env: Environment | undefined;
     let connection: Connection | undefined;

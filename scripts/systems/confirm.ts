@@ -1,6 +1,6 @@
 /** Requires the environment's name as confirmation of a disruptive command. */
 import type { Environment } from "../../environments/schema";
-import { isDisposable } from "./connect";
+import { isDisposableEnvironment } from "./connect";
 
 /**
  * Requires `--confirm <environment name>`, except in a lab.
@@ -9,6 +9,6 @@ import { isDisposable } from "./connect";
  * @throws Error when the confirmation is missing
  */
 export function requireConfirmation(env: Environment, confirm: string | undefined, what: string, inLab: string): void {
-  if (!isDisposable(env) && confirm !== env.name)
+  if (!isDisposableEnvironment(env) && confirm !== env.name)
     throw new Error(`this ${what}.\nFix: add --confirm ${env.name}, or rehearse in the lab: ${inLab}`);
 }

@@ -4,16 +4,16 @@
  */
 import type { Environment, Lab } from "../../environments/schema";
 import { readText } from "../../contracts/text-file";
-import type { Variables } from "../command/io";
-import { Engine } from "./docker";
-import type { Connection, CommandHints, OpenOptions } from "./connection";
+import type { ProcessEnvVariables } from "../command/io";
+import { DockerClient } from "./docker";
+import type { Connection, CommandHints, OpenCommandOptions } from "./connection";
 import { connectToLab } from "./lab/connection";
 import { formatLabEndpoints } from "./lab/endpoints";
-import { labHints } from "./lab/hints";
+import { createLabCommandHints } from "./lab/hints";
 import { labTerraformVariables } from "./lab/variables";
 import { connectAsOperator } from "./operator/connection";
-import { formatOperatorEndpoints, operatorExports } from "./operator/endpoints";
-import { operatorHints } from "./operator/hints";
+import { formatOperatorEndpoints, formatOperatorShellExports } from "./operator/endpoints";
+import { createOperatorCommandHints } from "./operator/hints";
 import { operatorTerraformVariables } from "./operator/variables";
 
 /**
@@ -22,36 +22,36 @@ import { operatorTerraformVariables } from "./operator/variables";
  */
 export function connect(
   env: Environment,
-  variables: Variables = process.env,
+  variables: ProcessEnvVariables = process.env,
   readFile = readText,
-  engine = new Engine(),
+  engine = new DockerClient(),
 ): Connection {
   return env.lab
     ? connectToLab(env, env.lab, variables, readFile, engine)
     : connectAsOperator(env, variables, readFile);
 }
 
-export function commandHints(env: Environment): CommandHints {
-  return env.lab ? labHints(env.nomad.namespace) : operatorHints(env);
+export function createCommandHints(env: Environment): CommandHints {
+  return env.lab ? createLabCommandHints(env.nomad.namespace) : createOperatorCommandHints(env);
 }
 
 /**
  * Whether an environment may be disrupted without confirmation. True for a lab: it has no users, and `npm run lab`
  * recreates it.
  */
-export function isDisposable({ lab }: Pick<Environment, "lab">): boolean {
+export function isDisposableEnvironment({ lab }: Pick<Environment, "lab">): boolean {
   return lab !== undefined;
 }
 
 /** Terraform's credentials for a stack; undefined unsets an inherited variable. */
-export function stackVariables(env: Environment, stack: string): Variables {
+export function terraformCredentialVariables(env: Environment, stack: string): ProcessEnvVariables {
   return env.lab ? labTerraformVariables(env, stack) : operatorTerraformVariables(env, stack);
 }
 
 /** Lists the environment's UIs and APIs with their credentials. */
-export function formatEndpoints(env: Environment, options: OpenOptions): string {
+export function formatEndpoints(env: Environment, options: OpenCommandOptions): string {
   if (env.lab) return formatLabEndpoints(env, env.lab, options);
-  return options.env ? operatorExports(env) : formatOperatorEndpoints(env);
+  return options.env ? formatOperatorShellExports(env) : formatOperatorEndpoints(env);
 }
 
 /** @throws Error when the environment has no lab section */

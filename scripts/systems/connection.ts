@@ -3,7 +3,7 @@ import type { Party } from "../../constructs/tailnet/parties";
 import type { Environment } from "../../environments/schema";
 
 import { MissingCredential, type Credentials } from "./credentials";
-import type { Variables } from "../command/io";
+import type { ProcessEnvVariables } from "../command/io";
 import type { TransportOptions } from "./http";
 import type { NomadEndpoint } from "./nomad/api";
 import type { SecretStore } from "./secret-store";
@@ -41,7 +41,7 @@ export interface ServiceAddress {
 }
 
 /** A machine on the tailnet from which connections to others can be tested. */
-export interface ProbeHost extends Party {
+export interface NetworkProbeHost extends Party {
   /** Runs a shell script on the host and returns its output lines. */
   readonly run: (script: string, signal: AbortSignal) => Promise<readonly string[]>;
 }
@@ -50,7 +50,7 @@ export interface Connection {
   /** The environment, including the SSH host keys that are known only once a lab is up. */
   readonly env: Environment;
   /** The process environment. A secret that is set here overrides the secret store. */
-  readonly variables: Variables;
+  readonly variables: ProcessEnvVariables;
   /**
    * Returns the available credentials, which have deploy permissions.
    * @throws Error when a variable names a file that cannot be read
@@ -99,7 +99,7 @@ export interface Connection {
    * Returns the machines from which network access can be tested, including the operator's.
    * @throws Error when the environment has no tailnet
    */
-  probeHosts(): readonly ProbeHost[];
+  probeHosts(): readonly NetworkProbeHost[];
   /** Reads /state from a worker's lease program. */
   workerState(worker: RegisteredWorker): Promise<unknown>;
 }
@@ -147,7 +147,7 @@ export interface CommandHints {
 }
 
 /** Options of `gvfx open`. */
-export interface OpenOptions {
+export interface OpenCommandOptions {
   readonly tokens: boolean;
   /** Whether to print shell exports instead of URLs. */
   readonly env: boolean;

@@ -1,13 +1,13 @@
 /** The operator's credentials, from environment variables. */
 import type { RegistryCredentials } from "./registry";
 import type { TailscaleCredentials } from "./tailscale";
-import type { Variables } from "../command/io";
+import type { ProcessEnvVariables } from "../command/io";
 import {
-  readClientSettings,
+  readTlsAndAuthSettings,
   readConsulToken,
   readFileFromVariable,
-  readProductCa,
-  type ClientSettings,
+  readCaFromVariables,
+  type ClientTlsAndAuthSettings,
 } from "./client-variables";
 import type { VaultCredentials } from "./vault-credentials";
 
@@ -16,7 +16,7 @@ export interface Credentials extends VaultCredentials {
   readonly consulToken?: string;
   /** The CA that signed Consul's certificates, in PEM. */
   readonly consulCa?: string;
-  readonly consulClient?: ClientSettings;
+  readonly consulClient?: ClientTlsAndAuthSettings;
   readonly registryCa?: string;
   readonly tailscale?: TailscaleCredentials;
   readonly vultrKey?: string;
@@ -48,7 +48,7 @@ const SECRET_VARIABLES = [
  * Removes credentials from an environment, for programs that need none. ssh would forward any that the operator's
  * SendEnv setting matches.
  */
-export function withoutCredentials(variables: Variables): Variables {
+export function withoutCredentials(variables: ProcessEnvVariables): ProcessEnvVariables {
   return Object.fromEntries(Object.entries(variables).filter(([name]) => !SECRET_VARIABLES.includes(name)));
 }
 
@@ -57,7 +57,7 @@ export function withoutCredentials(variables: Variables): Variables {
  * @param readFile reads a PEM file by its path
  * @throws Error when a variable names a file that cannot be read
  */
-export function readCredentials(variables: Variables, readFile: (path: string) => string): Credentials {
+export function readCredentials(variables: ProcessEnvVariables, readFile: (path: string) => string): Credentials {
   const set = (name: string): string | undefined => variables[name]?.trim() || undefined;
   const clientId = set("TAILSCALE_OAUTH_CLIENT_ID");
   const clientSecret = set("TAILSCALE_OAUTH_CLIENT_SECRET");
@@ -66,8 +66,8 @@ export function readCredentials(variables: Variables, readFile: (path: string) =
   const password = set("REGISTRY_PASSWORD");
   return {
     consulToken: readConsulToken(variables, readFile),
-    consulCa: readProductCa("CONSUL", variables, readFile),
-    consulClient: readClientSettings("CONSUL", variables, readFile),
+    consulCa: readCaFromVariables("CONSUL", variables, readFile),
+    consulClient: readTlsAndAuthSettings("CONSUL", variables, readFile),
     registryCa: readFileFromVariable(variables, "REGISTRY_CACERT", readFile),
     vultrKey: set("VULTR_API_KEY"),
     ...(apiKey ? { tailscale: { apiKey } } : clientId && clientSecret ? { tailscale: { clientId, clientSecret } } : {}),

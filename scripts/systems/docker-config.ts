@@ -5,8 +5,8 @@ import { z } from "zod";
 import { ProblemError } from "../../contracts/problem";
 import { decoded } from "../../contracts/text-file";
 import { Duration } from "../../contracts/units";
-import type { Variables } from "../command/io";
-import { DOCKER_HUB, IDENTITY_TOKEN_USER, registryName, type RegistryCredentials } from "./registry";
+import type { ProcessEnvVariables } from "../command/io";
+import { DOCKER_HUB, IDENTITY_TOKEN_USER, canonicalRegistryName, type RegistryCredentials } from "./registry";
 import { run } from "./run";
 
 /** The key for Docker Hub's login, both in Docker's config file and in credential helpers. */
@@ -34,7 +34,7 @@ const helperSchema = z.object({ Username: z.string(), Secret: z.string() });
 
 /** Returns the registry name for a key of `auths` or `credHelpers`, which may be a URL. */
 export function registryFromAuthKey(key: string): string {
-  return registryName(key.replace(/^https?:\/\//, "").split("/")[0]);
+  return canonicalRegistryName(key.replace(/^https?:\/\//, "").split("/")[0]);
 }
 
 /**
@@ -42,11 +42,14 @@ export function registryFromAuthKey(key: string): string {
  * @returns undefined when the operator is not logged in to the registry
  * @throws ProblemError when the config file or its helper is broken
  */
-export async function readDockerLogin(host: string, variables: Variables): Promise<RegistryCredentials | undefined> {
+export async function readDockerLogin(
+  host: string,
+  variables: ProcessEnvVariables,
+): Promise<RegistryCredentials | undefined> {
   const folder = variables.DOCKER_CONFIG || (variables.HOME && join(variables.HOME, ".docker"));
   if (!folder || !existsSync(join(folder, "config.json"))) return undefined;
   const file = join(folder, "config.json");
-  const registry = registryName(host);
+  const registry = canonicalRegistryName(host);
   const config = parseJson(configSchema, decoded(readFileSync(file)).trim() || "{}");
   if (!config)
     throw new ProblemError(
@@ -70,7 +73,7 @@ export async function readDockerLogin(host: string, variables: Variables): Promi
 async function queryCredentialHelper(
   helper: string,
   registry: string,
-  variables: Variables,
+  variables: ProcessEnvVariables,
 ): Promise<RegistryCredentials | undefined> {
   const output = await run(helper, ["get"], {
     input: registry === DOCKER_HUB ? DOCKER_HUB_AUTH_KEY : registry,

@@ -5,19 +5,20 @@
 import { spawn } from "node:child_process";
 
 /** Why a Docker command failed. */
-export type EngineFailure = "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
+export type DockerFailureReason =
+  "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
 
-export class EngineError extends Error {
+export class DockerError extends Error {
   constructor(
-    readonly reason: EngineFailure,
+    readonly reason: DockerFailureReason,
     message: string,
   ) {
     super(message);
-    this.name = "EngineError";
+    this.name = "DockerError";
   }
 }
 
-export interface EngineResponse {
+export interface DockerCommandResult {
   readonly status: number;
   readonly output: string;
   readonly stderr: string;
@@ -73,7 +74,7 @@ interface DockerInspectResult {
   };
 }
 
-export class Engine {
+export class DockerClient {
   /**
    * @param command the executable, and arguments that precede those of every call
    * @param within the container that this daemon runs in; undefined for the operator's daemon
@@ -85,15 +86,15 @@ export class Engine {
   ) {}
 
   /** Returns a client for the Docker daemon that runs inside a container (Docker-in-Docker). */
-  inside(container: string): Engine {
-    return new Engine([...this.command, "exec", container, "docker"], this.variables, container);
+  inside(container: string): DockerClient {
+    return new DockerClient([...this.command, "exec", container, "docker"], this.variables, container);
   }
 
   /**
    * Runs a Docker command and returns its result, whatever the exit status.
    * @throws EngineError when the CLI is missing or the daemon does not respond
    */
-  async call(args: readonly string[], { signal, input }: DockerCallOptions = {}): Promise<EngineResponse> {
+  async call(args: readonly string[], { signal, input }: DockerCallOptions = {}): Promise<DockerCommandResult> {
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], {
       env: this.variables,
@@ -111,7 +112,7 @@ export class Engine {
       child.once("close", (code) => done(code ?? 1));
     });
     const reason = status === 0 ? undefined : classifyFailure(stderr);
-    if (reason) throw new EngineError(reason, explainDaemonFailure(reason, stderr, this.within));
+    if (reason) throw new DockerError(reason, explainDaemonFailure(reason, stderr, this.within));
     return { status, output, stderr };
   }
 
@@ -123,7 +124,7 @@ export class Engine {
     const { status, output, stderr } = await this.call(args, options);
     if (status === 0) return output;
     const detail = stderr.trim() || output.trim() || `status ${status}`;
-    throw new EngineError(
+    throw new DockerError(
       /No such container|is not running|no such object/i.test(detail) ? "no-container" : "failed",
       `docker ${args.slice(0, 4).join(" ")} failed: ${detail}`,
     );
@@ -185,7 +186,7 @@ export class Engine {
     const { output, status, stderr } = await this.call(["container", "inspect", ...names]);
     // A missing container makes the command fail, but the existing ones are still printed.
     if (status !== 0 && !/No such container/i.test(stderr))
-      throw new EngineError("failed", `docker container inspect failed: ${stderr.trim()}`);
+      throw new DockerError("failed", `docker container inspect failed: ${stderr.trim()}`);
     return (JSON.parse(output || "[]") as DockerInspectResult[]).map((it) => ({
       id: it.Id,
       name: it.Name.replace(/^\//, ""),
@@ -205,14 +206,14 @@ export class Engine {
     }));
   }
 
-  private toSpawnError(error: Error & { readonly code?: string }): EngineError {
-    if (error.code === "ABORT_ERR") return new EngineError("interrupted", "interrupted during a Docker command");
+  private toSpawnError(error: Error & { readonly code?: string }): DockerError {
+    if (error.code === "ABORT_ERR") return new DockerError("interrupted", "interrupted during a Docker command");
     if (error.code === "ENOENT")
-      return new EngineError(
+      return new DockerError(
         "no-program",
         `the program ${this.command[0]} is not on PATH, and the lab runs in Docker; install Docker Desktop, or Docker Engine and its CLI`,
       );
-    return new EngineError("failed", `${this.command[0]} could not be started: ${error.message}`);
+    return new DockerError("failed", `${this.command[0]} could not be started: ${error.message}`);
   }
 }
 

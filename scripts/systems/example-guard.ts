@@ -23,7 +23,7 @@ const guardedCommands = new WeakSet<Command>();
  * Adds the check for placeholder addresses to every subcommand of `program`, including those that load their own
  * environment.
  */
-export function guardCommands(program: Command): Command {
+export function addExampleEnvironmentGuard(program: Command): Command {
   return program.hook("preAction", (_, command) => void guardedCommands.add(command));
 }
 

@@ -32,7 +32,7 @@ const PAGE_SIZE = 100;
  * @returns the comment's URL; undefined if none exists and `create` is false
  * @throws Error when GitHub rejects a request
  */
-export async function writeComment(
+export async function upsertPullRequestComment(
   pull: PullRequest,
   marker: string,
   text: string,

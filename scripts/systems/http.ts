@@ -55,7 +55,7 @@ export class UnexpectedResponse extends Error {
     readonly explanation?: string,
   ) {
     super(explanation ?? `${what} answered with status ${status}`);
-    this.name = "UnexpectedAnswer";
+    this.name = "UnexpectedResponse";
   }
 }
 

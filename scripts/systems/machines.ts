@@ -1,11 +1,11 @@
 /** SSH targets for an environment's machines. */
 import type { Environment } from "../../environments/schema";
 import { withoutCredentials } from "./credentials";
-import type { Variables } from "../command/io";
+import type { ProcessEnvVariables } from "../command/io";
 import { approveSshChecks, type SshTarget } from "./ssh";
 
 /** The machine name of the legacy host. */
-export const LEGACY = "legacy";
+export const LEGACY_MACHINE_NAME = "legacy";
 
 /**
  * Returns a machine's SSH target.
@@ -14,8 +14,12 @@ export const LEGACY = "legacy";
  * @default the operator's SSH configuration
  * @throws Error when there is no such machine, or its host key is unknown
  */
-export function findMachine({ name: of, nodes, legacy }: Environment, name: string, identityFile?: string): SshTarget {
-  const machine = name === LEGACY ? legacy.host : nodes.find((node) => node.name === name);
+export function findMachineSshTarget(
+  { name: of, nodes, legacy }: Environment,
+  name: string,
+  identityFile?: string,
+): SshTarget {
+  const machine = name === LEGACY_MACHINE_NAME ? legacy.host : nodes.find((node) => node.name === name);
   if (!machine)
     throw new Error(`"${name}" is not an app node of "${of}"; there are: ${nodes.map((node) => node.name).join(", ")}`);
   const { user, host = machine.tailnetAddress, port, hostKey } = machine.ssh;
@@ -30,9 +34,9 @@ export function findMachine({ name: of, nodes, legacy }: Environment, name: stri
  * Has the operator approve pending Tailscale SSH checks. Call it before applying foundation, which logs in to the
  * nodes. Skips a witness that does not exist yet.
  */
-export function approveNodeLogins(
+export function approveNodeSshLogins(
   { nodes, witness, backend }: Environment,
-  variables: Variables,
+  variables: ProcessEnvVariables,
   signal?: AbortSignal,
 ): Promise<void> {
   // Nothing to approve here with HCP Terraform: its agent logs in to the nodes from another machine.

@@ -6,9 +6,9 @@ import { CLUSTER_PORTS } from "../../contracts/services";
 import { quoted } from "../../contracts/shell";
 import { REGISTRY_CREDENTIALS_FILE } from "../../environments/schema/defaults";
 import { UserError } from "../command/errors";
-import type { Variables } from "../command/io";
+import type { ProcessEnvVariables } from "../command/io";
 import { parseJson } from "../command/json";
-import { readBoolean } from "./client-variables";
+import { readBooleanVariable } from "./client-variables";
 
 const consulSelfSchema = z.object({
   Config: z.object({ NodeName: z.string(), Datacenter: z.string(), Server: z.boolean(), Version: z.string() }),
@@ -57,7 +57,11 @@ export interface NodeFacts {
 const TOKEN_VARIABLES = { consul: "CONSUL_HTTP_TOKEN", nomad: "NOMAD_TOKEN" } as const;
 const ARCHITECTURES: Readonly<Record<string, NodeFacts["architecture"]>> = { x86_64: "amd64", aarch64: "arm64" };
 
-function agentQueryCommand(name: keyof typeof TOKEN_VARIABLES, variables: Variables, hosts: readonly string[]): string {
+function agentQueryCommand(
+  name: keyof typeof TOKEN_VARIABLES,
+  variables: ProcessEnvVariables,
+  hosts: readonly string[],
+): string {
   const token = variables[TOKEN_VARIABLES[name]]?.trim() ?? "";
   if (/[^\x21-\x7e]|["\\]/.test(token))
     throw new UserError(
@@ -69,7 +73,7 @@ function agentQueryCommand(name: keyof typeof TOKEN_VARIABLES, variables: Variab
       ? ["X-Consul-Token", "/v1/status/peers", consulHttp, consulHttps]
       : ["X-Nomad-Token", "/v1/nodes", nomadHttp, nomadHttp];
   // Plain HTTP is allowed for the node's own agent, which is tried on loopback first: that request never leaves the node.
-  const tlsOnly = name === "consul" && hosts[0] !== "127.0.0.1" && readBoolean(variables, "CONSUL_HTTP_SSL");
+  const tlsOnly = name === "consul" && hosts[0] !== "127.0.0.1" && readBooleanVariable(variables, "CONSUL_HTTP_SSL");
   const urls = hosts.flatMap((host) => [...(tlsOnly ? [] : [`http://${host}:${http}`]), `https://${host}:${https}`]);
   return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");
 }
@@ -85,7 +89,11 @@ const buildNodeScript = (...lines: readonly string[]): string =>
  * Returns a script that reports a node's system, memory, agents and registry credentials.
  * @param address the node's tailnet address
  */
-export function nodeScript(address: string, registryHost: string, variables: Variables): string {
+export function buildNodeInspectionScript(
+  address: string,
+  registryHost: string,
+  variables: ProcessEnvVariables,
+): string {
   return buildNodeScript(
     'echo "system $(uname -s) $(uname -m)"',
     `awk '$1 == "MemTotal:" { print "memory", int($2 / 1024) }' /proc/meminfo 2>/dev/null`,
@@ -102,7 +110,7 @@ export function nodeScript(address: string, registryHost: string, variables: Var
 }
 
 /** Returns a script that queries Consul servers on other machines from a node. */
-export function consulServersScript(servers: readonly string[], variables: Variables): string {
+export function buildConsulServerQueryScript(servers: readonly string[], variables: ProcessEnvVariables): string {
   return buildNodeScript(agentQueryCommand("consul", variables, servers));
 }
 
@@ -115,7 +123,7 @@ function parseOutputFields(node: string, lines: readonly string[]): OutputFields
 }
 
 /**
- * Parses the output of `nodeScript`.
+ * Parses the output of `buildNodeInspectionScript`.
  * @throws UserError when the node cannot be used, or an agent on it cannot be queried
  */
 export function parseNodeFacts(node: string, lines: readonly string[]): NodeFacts {

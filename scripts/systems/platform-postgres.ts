@@ -12,7 +12,7 @@ import { runScript } from "./ssh";
  * Returns shell code that sets $container to the Postgres server among the containers that mount a volume. Requires a
  * `fail` shell function.
  */
-export function findPostgresContainerScript(volume: string): string {
+export function buildPostgresContainerLookupScript(volume: string): string {
   return `container=$(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}' | head -n 1)
 for candidate in $(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}'); do
   if docker exec "$candidate" psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --command 'select 1' >/dev/null 2>&1; then container=$candidate; break; fi
@@ -21,7 +21,7 @@ done
 }
 
 /** The app's database on the data node. */
-export function platformDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
+export function connectToPlatformDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { env } = connection;
   const { name, volumesRoot } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
   return {
@@ -32,7 +32,7 @@ export function platformDatabase(connection: Connection, signal?: AbortSignal): 
         `set -eu
 export LC_ALL=C
 fail() { printf '%s\\n' "$*" >&2; exit 1; }
-${findPostgresContainerScript(`${volumesRoot}/${hostVolume(JOBS.postgres)}`)}
+${buildPostgresContainerLookupScript(`${volumesRoot}/${hostVolume(JOBS.postgres)}`)}
 docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
 ${sql}
 GVFX_END_OF_SQL

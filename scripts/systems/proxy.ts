@@ -2,11 +2,11 @@
 import { BlockList, isIP } from "node:net";
 import { ProblemError } from "../../contracts/problem";
 import { TAILNET_CIDR } from "../../contracts/services";
-import type { Variables } from "../command/io";
+import type { ProcessEnvVariables } from "../command/io";
 
 const NEVER_PROXIED_HOSTS: readonly string[] = [TAILNET_CIDR, ".ts.net", ".consul", "localhost", "127.0.0.0/8", "::1"];
 
-const readVariable = (variables: Variables, name: string): string =>
+const readVariable = (variables: ProcessEnvVariables, name: string): string =>
   (variables[name] || variables[name.toLowerCase()] || "").trim();
 
 /** Whether the URL is on the tailnet or on this machine, where plain HTTP exposes nothing. */
@@ -18,7 +18,7 @@ export function isPrivateUrl(url: URL): boolean {
  * Returns the proxy to use for a URL, if any.
  * @throws ProblemError when HTTPS_PROXY applies and is not an HTTP proxy's address
  */
-export function findProxy(url: URL, variables: Variables = process.env): URL | undefined {
+export function findProxy(url: URL, variables: ProcessEnvVariables = process.env): URL | undefined {
   const proxy = readVariable(variables, "HTTPS_PROXY");
   if (!proxy || url.protocol !== "https:" || isPrivateUrl(url)) return undefined;
   const exceptions = readVariable(variables, "NO_PROXY").split(/[\s,]+/);
@@ -35,7 +35,7 @@ export function findProxy(url: URL, variables: Variables = process.env): URL | u
 }
 
 /** NO_PROXY for Terraform, whose providers would otherwise send tailnet requests to the proxy. */
-export function noProxyVariables(variables: Variables = process.env): Variables {
+export function noProxyVariables(variables: ProcessEnvVariables = process.env): ProcessEnvVariables {
   if (!readVariable(variables, "HTTPS_PROXY") && !readVariable(variables, "HTTP_PROXY")) return {};
   const own = readVariable(variables, "NO_PROXY");
   return { NO_PROXY: [...(own ? [own] : []), ...NEVER_PROXIED_HOSTS].join(",") };

@@ -1,10 +1,10 @@
 /** Opens a registry with the operator's credentials for it. */
 import type { Environment } from "../../environments/schema";
-import type { Variables } from "../command/io";
+import type { ProcessEnvVariables } from "../command/io";
 import type { Credentials } from "./credentials";
 import { readDockerLogin } from "./docker-config";
 import type { TransportOptions } from "./http";
-import { RegistryClient, registryName } from "./registry";
+import { RegistryClient, canonicalRegistryName } from "./registry";
 
 /**
  * Creates a registry client. The REGISTRY_ variables apply only to the environment's registry, where they override
@@ -13,10 +13,11 @@ import { RegistryClient, registryName } from "./registry";
 export function openRegistry(
   env: Pick<Environment, "images">,
   credentials: Pick<Credentials, "registry" | "registryCa">,
-  variables: Variables,
+  variables: ProcessEnvVariables,
   host: string,
   transport: TransportOptions = {},
 ): RegistryClient {
-  const { registry, registryCa: ca } = registryName(host) === registryName(env.images.registry.host) ? credentials : {};
+  const { registry, registryCa: ca } =
+    canonicalRegistryName(host) === canonicalRegistryName(env.images.registry.host) ? credentials : {};
   return new RegistryClient(host, { ca, ...transport }, registry ?? (() => readDockerLogin(host, variables)));
 }

@@ -50,7 +50,7 @@ export const DOCKER_HUB = "docker.io";
 const DOCKER_HUB_ALIASES = [DOCKER_HUB, "index.docker.io", "registry-1.docker.io"];
 
 /** Returns a registry's canonical name, mapping Docker Hub's aliases to "docker.io". */
-export function registryName(host: string): string {
+export function canonicalRegistryName(host: string): string {
   return DOCKER_HUB_ALIASES.includes(host) ? DOCKER_HUB : host;
 }
 
@@ -105,7 +105,7 @@ export class RegistryClient {
     private readonly transport: TransportOptions = {},
     private readonly credentials?: RegistryCredentials | CredentialLookup,
   ) {
-    this.host = registryName(host) === DOCKER_HUB ? "registry-1.docker.io" : host;
+    this.host = canonicalRegistryName(host) === DOCKER_HUB ? "registry-1.docker.io" : host;
   }
 
   /**

@@ -24,20 +24,20 @@ export interface StoredSecret {
  * unknown token.
  */
 export interface SecretStore {
-  /** Reads a secret. @returns undefined when the path does not exist @throws SecretDenied */
+  /** Reads a secret. @returns undefined when the path does not exist @throws SecretAccessDenied */
   read(path: string): Promise<StoredSecret | undefined>;
   /**
    * Writes fields, and keeps the path's other fields. A replaced value stays in the store's history.
    * @param before what `read` returned; nothing is written if the path has changed since
-   * @throws SecretDenied, or SecretConflict
+   * @throws SecretAccessDenied, or SecretWriteConflict
    */
   write(path: string, fields: SecretFields, before: StoredSecret | undefined): Promise<void>;
 }
 
 /** The token is valid, but may not read or write a path. */
-export class SecretDenied extends ProblemError {
-  constructor(env: StoreSettings, path: string, operation: "read" | "write") {
-    const location = secretLocation(env, path);
+export class SecretAccessDenied extends ProblemError {
+  constructor(env: SecretStoreSettings, path: string, operation: "read" | "write") {
+    const location = secretDisplayPath(env, path);
     const instead = env.vault ? "one that may read, create and update it" : "the operator's token";
     super(
       "secret-denied",
@@ -48,9 +48,9 @@ export class SecretDenied extends ProblemError {
 }
 
 /** A check-and-set write failed, because another client changed the secret. */
-export class SecretConflict extends ProblemError {
-  constructor(env: StoreSettings, path: string) {
-    const location = secretLocation(env, path);
+export class SecretWriteConflict extends ProblemError {
+  constructor(env: SecretStoreSettings, path: string) {
+    const location = secretDisplayPath(env, path);
     super(
       "secret-conflict",
       { path: location },
@@ -60,25 +60,25 @@ export class SecretConflict extends ProblemError {
 }
 
 /** The part of an environment that selects the store. */
-export interface StoreSettings {
+export interface SecretStoreSettings {
   readonly vault?: Pick<NonNullable<Environment["vault"]>, "kvMount">;
 }
 
-export function secretStoreName({ vault }: StoreSettings): string {
+export function secretStoreName({ vault }: SecretStoreSettings): string {
   return vault ? "Vault" : "Nomad Variables";
 }
 
-export function secretTokenVariable({ vault }: StoreSettings): string {
+export function secretTokenVariable({ vault }: SecretStoreSettings): string {
   return vault ? "VAULT_TOKEN" : "NOMAD_TOKEN";
 }
 
 /** Converts a catalog path to the path shown in the store's CLI and UI. */
-export function secretLocation({ vault }: StoreSettings, path: string): string {
+export function secretDisplayPath({ vault }: SecretStoreSettings, path: string): string {
   return vault ? `${vault.kvMount}/${path}` : secretVariable(path);
 }
 
 /** Returns the `vault` or `nomad` command that prints a secret's field. */
-export function readSecretCommand({ vault, nomad }: Environment, path: string, field: string): string {
+export function buildReadSecretCommand({ vault, nomad }: Environment, path: string, field: string): string {
   return vault
     ? `vault kv get -mount=${vault.kvMount} -field=${field} ${path}`
     : `nomad var get -namespace=${nomad.namespace} -item=${field} ${secretVariable(path)}`;

@@ -3,7 +3,13 @@ import { SECRETS, type Secret } from "../../contracts/secrets";
 import { MissingCredential } from "./credentials";
 import { openIfCredentialsSet, type Connection } from "./connection";
 import { Unreachable } from "./http";
-import { readSecretCommand, SecretDenied, secretLocation, secretStoreName, secretTokenVariable } from "./secret-store";
+import {
+  buildReadSecretCommand,
+  SecretAccessDenied,
+  secretDisplayPath,
+  secretStoreName,
+  secretTokenVariable,
+} from "./secret-store";
 
 /**
  * Reads a secret from the environment variable of the same name, which works while the secret store is down, or else
@@ -15,7 +21,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   const given = variables[field]?.trim();
   if (given) return given;
   const { path, purpose } = findSecret(field);
-  const [name, location, token] = [secretStoreName(env), secretLocation(env, path), secretTokenVariable(env)];
+  const [name, location, token] = [secretStoreName(env), secretDisplayPath(env, path), secretTokenVariable(env)];
   const otherwise = `or export ${field} from your own copy`;
   const store = openIfCredentialsSet(() => connection.secrets(`read ${location}`));
   // The token is set, so the store failed to open for lack of another credential, such as the CA. Open it again to
@@ -23,7 +29,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   if (!store && variables[token]?.trim()) connection.secrets(`read ${location}`);
   if (!store)
     throw new MissingCredential(
-      `neither ${field} nor ${token} is set; export one of them: ${field}="$(${readSecretCommand(env, path, field)})", or a token that may read ${location}`,
+      `neither ${field} nor ${token} is set; export one of them: ${field}="$(${buildReadSecretCommand(env, path, field)})", or a token that may read ${location}`,
     );
   try {
     const secret = await store.read(path);
@@ -31,7 +37,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
     if (secret?.undelete)
       throw new Error(`${location}, which holds ${field}, is deleted in ${name}.\nFix: ${secret.undelete}`);
   } catch (error) {
-    if (error instanceof SecretDenied)
+    if (error instanceof SecretAccessDenied)
       throw new Error(
         `the token in ${token} may not read ${location}, where ${field} is (${purpose}); use one that may, ${otherwise}`,
       );
@@ -46,11 +52,11 @@ export async function readSecretValue(connection: Connection, field: string): Pr
 
 /**
  * Reads a secret from the store only; undefined if it is missing, or there is no token for the store.
- * @throws SecretDenied
+ * @throws SecretAccessDenied
  */
 export async function findStoredSecret(connection: Connection, field: string): Promise<string | undefined> {
   const { path } = findSecret(field);
-  const store = openIfCredentialsSet(() => connection.secrets(`read ${secretLocation(connection.env, path)}`));
+  const store = openIfCredentialsSet(() => connection.secrets(`read ${secretDisplayPath(connection.env, path)}`));
   return (await store?.read(path))?.fields[field];
 }
 

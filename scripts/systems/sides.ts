@@ -1,26 +1,26 @@
 /** The two sides of the cutover, legacy and Nomad, and the URLs of their services. */
 
 import type { Connection } from "./connection";
-import { LEGACY } from "./machines";
+import { LEGACY_MACHINE_NAME } from "./machines";
 import { WORKER_OWNERS } from "../../contracts/services";
 
 /**
  * Returns a service's URLs: both gateways for the Nomad side, or the legacy host.
  * @throws Error when none is reachable
  */
-export function resolveSideUrls(
+export function resolveCutoverSideUrls(
   { env, urls }: Connection,
-  side: Side,
+  side: CutoverSide,
   { what, nomad, legacy }: { readonly what: string; readonly nomad: number; readonly legacy: number },
 ): string[] {
   return urls(
     what,
     side === "legacy"
-      ? [{ name: LEGACY, address: env.legacy.host.tailnetAddress, port: legacy }]
+      ? [{ name: LEGACY_MACHINE_NAME, address: env.legacy.host.tailnetAddress, port: legacy }]
       : env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port: nomad })),
   );
 }
 
 /** A deployment that can run the worker: the legacy host or Nomad. */
-export type Side = Exclude<(typeof WORKER_OWNERS)[number], "nobody">;
-export const SIDES = WORKER_OWNERS.filter((owner): owner is Side => owner !== "nobody");
+export type CutoverSide = Exclude<(typeof WORKER_OWNERS)[number], "nobody">;
+export const CUTOVER_SIDES = WORKER_OWNERS.filter((owner): owner is CutoverSide => owner !== "nobody");

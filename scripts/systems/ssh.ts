@@ -267,14 +267,14 @@ export function classifySshFailure(target: SshTarget, status: number | null, std
   const reason = status === 255 ? (ERROR_PATTERNS.find(([pattern]) => pattern.test(stderr))?.[1] ?? "other") : "other";
   if (reason === "host-key") {
     const shown = /SHA256:[A-Za-z0-9+/]+/.exec(stderr)?.[0] ?? "a key of another type";
-    return new SshFailure(reason, `${target.name} shows ${shown}, not ${fingerprint(target.hostKey)}`);
+    return new SshFailure(reason, `${target.name} shows ${shown}, not ${hostKeyFingerprint(target.hostKey)}`);
   }
   const last = stderr.trim().split("\n").at(-1)?.trim();
   return new SshFailure(reason, last || `ssh to ${target.name} exited with status ${status}`);
 }
 
 /** Returns a host key's SHA-256 fingerprint, in the format of `ssh-keygen -l`. */
-export function fingerprint(hostKey: string): string {
+export function hostKeyFingerprint(hostKey: string): string {
   return `SHA256:${createHash("sha256")
     .update(Buffer.from(hostKey.split(" ")[1] ?? "", "base64"))
     .digest("base64")

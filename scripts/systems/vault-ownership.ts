@@ -24,7 +24,7 @@ export interface VaultConflict {
 
 const CHOOSE_OTHER_MOUNT_FIX = "choose another vault.kvMount in the environment file";
 
-export function kvMountConflict(
+export function findKvMountConflict(
   { kvMount, existingKvMount }: VaultSettings,
   mounts: Mounts,
 ): VaultConflict | undefined {
@@ -37,7 +37,7 @@ export function kvMountConflict(
         }
       : undefined;
   const [path, mount] = found;
-  const wrongType = kvTypeConflict(kvMount, path, mount);
+  const wrongType = findKvTypeConflict(kvMount, path, mount);
   if (wrongType || existingKvMount || mount.description === KV_MOUNT_DESCRIPTION) return wrongType;
   return {
     problem: `the mount ${kvMount} already exists, and foundation did not create it`,
@@ -49,7 +49,7 @@ export function kvMountConflict(
  * Returns a conflict unless `mount` is a KV version 2 mount at exactly `kvMount`.
  * @param path the mount's path, which may be above or below `kvMount`
  */
-export function kvTypeConflict(
+export function findKvTypeConflict(
   kvMount: string,
   path: string,
   { type, options }: VaultMount,
@@ -65,7 +65,7 @@ export function kvTypeConflict(
   };
 }
 
-export function authMethodConflict({ authPath }: VaultSettings, methods: Mounts): VaultConflict | undefined {
+export function findAuthMethodConflict({ authPath }: VaultSettings, methods: Mounts): VaultConflict | undefined {
   const found = findOverlap(authPath, methods);
   if (!found) return undefined;
   const [path, { type, description }] = found;
@@ -93,9 +93,10 @@ export async function refuseVaultConflicts({ env, vault: open }: Connection): Pr
   if (!vault || !client) return;
   const [mounts, methods] = await Promise.all([client.mounts(), client.authMethods()]);
   if (!mounts) await client.requireValidToken();
-  const conflicts = [mounts && kvMountConflict(vault, mounts), methods && authMethodConflict(vault, methods)].flatMap(
-    (conflict) => conflict ?? [],
-  );
+  const conflicts = [
+    mounts && findKvMountConflict(vault, mounts),
+    methods && findAuthMethodConflict(vault, methods),
+  ].flatMap((conflict) => conflict ?? []);
   if (conflicts.length === 0) return;
   throw new ProblemError(
     "vault-conflict",

@@ -2,20 +2,20 @@
 import { ProblemError } from "../../contracts/problem";
 import { UnexpectedResponse } from "./http";
 import {
-  SecretConflict,
-  SecretDenied,
+  SecretWriteConflict,
+  SecretAccessDenied,
   type SecretFields,
   type SecretStore,
   type StoredSecret,
-  type StoreSettings,
+  type SecretStoreSettings,
 } from "./secret-store";
 import type { VaultClient } from "./vault";
-import { kvTypeConflict } from "./vault-ownership";
+import { findKvTypeConflict } from "./vault-ownership";
 
 export type KeyValueClient = Pick<VaultClient, "mountOf" | "readSecret" | "writeSecret">;
 
 export class VaultSecretStore implements SecretStore {
-  private readonly settings: StoreSettings;
+  private readonly settings: SecretStoreSettings;
   private mountChecked: Promise<void> | undefined;
 
   constructor(
@@ -28,7 +28,7 @@ export class VaultSecretStore implements SecretStore {
   async read(path: string): Promise<StoredSecret | undefined> {
     await this.checkMount();
     const secret = await this.client.readSecret(this.mount, path).catch((error: unknown) => {
-      throw statusOf(error) === 403 ? new SecretDenied(this.settings, path, "read") : error;
+      throw statusOf(error) === 403 ? new SecretAccessDenied(this.settings, path, "read") : error;
     });
     if (!secret?.deleted || secret.destroyed) return secret;
     return { ...secret, undelete: `vault kv undelete -mount=${this.mount} -versions=${secret.version} ${path}` };
@@ -39,8 +39,8 @@ export class VaultSecretStore implements SecretStore {
     try {
       await this.client.writeSecret(this.mount, path, fields, before);
     } catch (error) {
-      if (statusOf(error) === 403) throw new SecretDenied(this.settings, path, "write");
-      if (statusOf(error) === 400) throw new SecretConflict(this.settings, path);
+      if (statusOf(error) === 403) throw new SecretAccessDenied(this.settings, path, "write");
+      if (statusOf(error) === 400) throw new SecretWriteConflict(this.settings, path);
       if (statusOf(error) === 404)
         throw new Error(`Vault has no mount ${this.mount}: deploy foundation first, which creates it`, {
           cause: error,
@@ -63,7 +63,7 @@ export class VaultSecretStore implements SecretStore {
 
   private async requireVersion2(): Promise<void> {
     const mount = await this.client.mountOf(this.mount);
-    const conflict = mount && kvTypeConflict(this.mount, mount.path, mount);
+    const conflict = mount && findKvTypeConflict(this.mount, mount.path, mount);
     if (conflict)
       throw new ProblemError("vault-mount", { mount: this.mount }, `${conflict.problem}.\nFix: ${conflict.fix}`);
   }

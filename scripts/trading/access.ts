@@ -2,7 +2,7 @@
  * Clients for both layers of a trading halt: the gateways and the app's kill switch. They connect only on use, so a
  * failure in one layer never blocks the other.
  */
-import { listUnfinished } from "../procedure/claims";
+import { describeUnfinishedClaims } from "../procedure/claims";
 import { openStoredClaims } from "../procedure/open-claims";
 import { gvfxInvocation } from "../command/invocation";
 import { readGatewayTradingState, type GatewayTradingState } from "../systems/app/gateway";
@@ -14,11 +14,11 @@ import {
 import type { Connection } from "../systems/connection";
 import { connectToLegacyHost } from "../systems/legacy/connect";
 import { readEffectiveEnvValues } from "../systems/legacy/variables";
-import { LEGACY } from "../systems/machines";
-import { platformDatabase } from "../systems/platform-postgres";
+import { LEGACY_MACHINE_NAME } from "../systems/machines";
+import { connectToPlatformDatabase } from "../systems/platform-postgres";
 import { readSecretValue } from "../systems/secrets";
-import type { Side } from "../systems/sides";
-import { consulHaltStore, type HaltStore } from "./halt-store";
+import type { CutoverSide } from "../systems/sides";
+import { createConsulHaltStore, type HaltStore } from "./halt-store";
 
 const API_TOKEN = "API_TOKEN";
 
@@ -34,7 +34,7 @@ export interface AppDatabase {
   readonly clients: readonly KillSwitchClient[];
 }
 
-export interface TradingAccess {
+export interface TradingHaltClients {
   readonly store: HaltStore;
   readonly gateways: readonly Gateway[];
   /** Returns the databases that have a kill switch. Before the data move, legacy and the platform each have one. */
@@ -43,13 +43,13 @@ export interface TradingAccess {
   listBlockers(): Promise<readonly string[]>;
 }
 
-export function tradingAccess(connection: Connection): TradingAccess {
+export function createTradingHaltClients(connection: Connection): TradingHaltClients {
   const { env } = connection;
   const url = (name: string, address: string, port: number): string =>
     connection.urls("the app's API", [{ name, address, port }])[0];
   let stored: Promise<string> | undefined;
   const storedToken = (): Promise<string> => (stored ??= readSecretValue(connection, API_TOKEN));
-  const viaGateways = (side?: Side): KillSwitchClient[] =>
+  const viaGateways = (side?: CutoverSide): KillSwitchClient[] =>
     env.nodes.map(
       ({ name, tailnetAddress }) =>
         async (action, signal) =>
@@ -59,12 +59,12 @@ export function tradingAccess(connection: Connection): TradingAccess {
     (await readEffectiveEnvValues(connectToLegacyHost(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
   // Try the stored API token first. Legacy's token usually equals it, and reading legacy's needs SSH, which is slower.
   const viaLegacy = [storedToken, legacyToken].map((token): KillSwitchClient => async (action, signal) => {
-    const address = url(LEGACY, env.legacy.host.tailnetAddress, env.legacy.ports.api);
+    const address = url(LEGACY_MACHINE_NAME, env.legacy.host.tailnetAddress, env.legacy.ports.api);
     return createApiKillSwitchClient(address, () => token(signal))(action, signal);
   });
-  const { name, clients: viaSql } = restoredDatabase(connection);
+  const { name, clients: viaSql } = createSqlOnlyAppDatabase(connection);
   return {
-    store: consulHaltStore(connection),
+    store: createConsulHaltStore(connection),
     gateways: env.nodes.map(({ name: node, tailnetAddress }) => ({
       node,
       tailnetAddress,
@@ -79,12 +79,15 @@ export function tradingAccess(connection: Connection): TradingAccess {
     async listBlockers() {
       const claims = await openStoredClaims(connection).all();
       const blocking = claims.filter(({ kind }) => kind === "data-move" || kind === "restore");
-      return listUnfinished(blocking, gvfxInvocation(env.name));
+      return describeUnfinishedClaims(blocking, gvfxInvocation(env.name));
     },
   };
 }
 
 /** Returns the platform's database with SQL access only, because the API is stopped during a restore. */
-export function restoredDatabase(connection: Connection): AppDatabase {
-  return { name: "platform", clients: [createSqlKillSwitchClient((signal) => platformDatabase(connection, signal))] };
+export function createSqlOnlyAppDatabase(connection: Connection): AppDatabase {
+  return {
+    name: "platform",
+    clients: [createSqlKillSwitchClient((signal) => connectToPlatformDatabase(connection, signal))],
+  };
 }

@@ -5,17 +5,17 @@ import type { Environment } from "../../environments/schema";
 import { declareExitCodes } from "../command/exit-codes";
 import type { CommandIo } from "../command/io";
 import { parseDuration } from "../command/options";
-import { createActionFactory, type CommandContext } from "../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import type { Connection } from "../systems/connection";
-import { tradingAccess, type TradingAccess } from "./access";
-import { haltTrading, readTrading, resumeTrading, type Timeouts } from "./operations";
-import { haltExitCode, judgeTrading, resumeExitCode, statusExitCode, type TradingState } from "./state";
+import { createTradingHaltClients, type TradingHaltClients } from "./access";
+import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from "./operations";
+import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
 
 export interface TradingDependencies extends CommandIo {
   /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
-  readonly access?: (connection: Connection) => TradingAccess;
-  readonly timeouts?: Timeouts;
+  readonly access?: (connection: Connection) => TradingHaltClients;
+  readonly timeouts?: HaltTimeouts;
 }
 
 /** Default time to wait for orders in flight. Longer than the 45 s after which the frontend's proxy ends a request. */
@@ -30,11 +30,11 @@ function normalizeReason(text: string): string {
   return characters.slice(0, MAX_REASON_LENGTH).join("") || NO_REASON;
 }
 
-export function tradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
-  const { access = tradingAccess, timeouts } = io;
-  const run = createActionFactory(environment, io);
+export function createTradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
+  const { access = createTradingHaltClients, timeouts } = io;
+  const run = createCommandActionFactory(environment, io);
   const print = ({ env, printResult }: CommandContext, state: TradingState, text: string): void =>
-    printResult({ environment: env.name, verdict: judgeTrading(state), ...state }, text);
+    printResult({ environment: env.name, verdict: judgeTradingHalt(state), ...state }, text);
   const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS_HELP);
   const add = (name: string, description: string, meanings: string): Command =>
     declareExitCodes(command.command(name), { meanings })
@@ -81,7 +81,7 @@ export function tradingCommand(environment: () => Environment, io: TradingDepend
     "0 both layers agree, halted or not, 4 only a part stops orders, 3 a part could not be checked",
   ).action(
     run(async (context) => {
-      const state = await readTrading(access(context.connection));
+      const state = await readTradingState(access(context.connection));
       print(context, state, formatTradingStatus(state));
       return statusExitCode(state);
     }),

@@ -6,7 +6,7 @@ import { kvPaths } from "../../contracts/kv";
 import { serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { formatHaltRecord, parseHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
-import { hedge } from "../command/hedge";
+import { runHedgedAttempts } from "../command/hedge";
 import type { Connection } from "../systems/connection";
 import { AccessDenied, ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
 
@@ -34,7 +34,7 @@ export interface HaltStore {
   listHealthyGateways(): Promise<readonly string[]>;
 }
 
-export function consulHaltStore(connection: Pick<Connection, "env" | "consul">): HaltStore {
+export function createConsulHaltStore(connection: Pick<Connection, "env" | "consul">): HaltStore {
   const { tradingHalt, evidence } = kvPaths(connection.env.nomad.namespace);
   const server = (address: string, signal: AbortSignal): ConsulCluster => {
     const { token, transport } = connection.consul();
@@ -46,7 +46,7 @@ export function consulHaltStore(connection: Pick<Connection, "env" | "consul">):
       address,
       value: await ask(server(address, AbortSignal.any([signal, deadline]))),
     }));
-    return hedge(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
+    return runHedgedAttempts(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
       const denied = errors.find((error) => error instanceof AccessDenied);
       if (denied) throw new Error(`${denied.message}, and after an upgrade deploy all stacks`);
       throw deadline.aborted ? new Error(`no server responded within ${READ_TIMEOUT}`) : errors[0];

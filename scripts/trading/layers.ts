@@ -4,8 +4,8 @@
  */
 import { Duration } from "../../contracts/units";
 import { errorMessage } from "../command/format";
-import { hedge } from "../command/hedge";
-import { AgentConfigMissing, type KillSwitchAction } from "../systems/app/kill-switch";
+import { runHedgedAttempts } from "../command/hedge";
+import { TradingAgentConfigMissing, type KillSwitchAction } from "../systems/app/kill-switch";
 import { Unreachable } from "../systems/http";
 import type { AppDatabase, Gateway } from "./access";
 import type { HaltStore } from "./halt-store";
@@ -16,9 +16,9 @@ const HEDGE_AFTER = Duration.ms(500);
 /** Timeout of a kill switch action. Longer than SSH takes to give up on a node that is down. */
 const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
 
-export const firstLine = (error: unknown): string => errorMessage(error).split("\n")[0];
+export const firstErrorLine = (error: unknown): string => errorMessage(error).split("\n")[0];
 
-export async function readGateway(store: HaltStore, gateway: Gateway): Promise<GatewayState> {
+export async function readGatewayHaltState(store: HaltStore, gateway: Gateway): Promise<GatewayState> {
   const { node, tailnetAddress } = gateway;
   try {
     const { trading, inFlight } = await gateway.read();
@@ -28,7 +28,7 @@ export async function readGateway(store: HaltStore, gateway: Gateway): Promise<G
     // machine cannot.
     const healthy = error instanceof Unreachable ? await store.listHealthyGateways().catch(() => undefined) : undefined;
     const isDown = healthy !== undefined && !healthy.includes(tailnetAddress);
-    return { node, state: isDown ? "down" : "unknown", inFlight: 0, error: firstLine(error) };
+    return { node, state: isDown ? "down" : "unknown", inFlight: 0, error: firstErrorLine(error) };
   }
 }
 
@@ -37,7 +37,7 @@ export async function readGateway(store: HaltStore, gateway: Gateway): Promise<G
  * @param interruptedAfter age from which a pending order counts as interrupted instead of in flight.
  * @default never
  */
-export async function applyToKillSwitch(
+export async function runKillSwitchAction(
   { name: database, clients }: AppDatabase,
   action: KillSwitchAction,
   interruptedAfter?: Duration | Promise<Duration | undefined>,
@@ -47,21 +47,21 @@ export async function applyToKillSwitch(
     (client) => (signal: AbortSignal) => client(action, AbortSignal.any([signal, deadline])),
   );
   try {
-    const { enabled, reason, pendingAges } = await hedge(attempts, HEDGE_AFTER.milliseconds);
+    const { enabled, reason, pendingAges } = await runHedgedAttempts(attempts, HEDGE_AFTER.milliseconds);
     const limit = (await interruptedAfter)?.seconds ?? Infinity;
     const interrupted = pendingAges.filter((age) => age >= limit).length;
     const orders = { inFlight: pendingAges.length - interrupted, ...(interrupted > 0 && { interrupted }) };
     return { database, state: enabled ? "on" : "off", reason, ...orders };
   } catch (failure) {
     const errors: unknown[] = (failure as AggregateError).errors;
-    if (errors.some((error) => error instanceof AgentConfigMissing))
+    if (errors.some((error) => error instanceof TradingAgentConfigMissing))
       return { database, state: "unused", reason: null, inFlight: 0 };
     return {
       database,
       state: "unknown",
       reason: null,
       inFlight: 0,
-      error: [...new Set(errors.map(firstLine))].join("; "),
+      error: [...new Set(errors.map(firstErrorLine))].join("; "),
     };
   }
 }

@@ -4,15 +4,15 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../contracts/units";
-import { findActiveHalt, parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
+import { findActiveHalt, parseKillSwitchReason, type TradingHalt } from "../../runtime/guardian/halt-record";
 import { UserError } from "../command/errors";
 import { pollUntil } from "../command/poll";
-import type { Gateway, TradingAccess } from "./access";
+import type { Gateway, TradingHaltClients } from "./access";
 import type { StoredHalt } from "./halt-store";
-import { applyToKillSwitch, firstLine, readGateway } from "./layers";
+import { runKillSwitchAction, firstErrorLine, readGatewayHaltState } from "./layers";
 import type { GatewayState, KillSwitchState, TradingState } from "./state";
 
-export interface Timeouts {
+export interface HaltTimeouts {
   /**
    * How long to wait for Consul's record before setting the kill switch. The record may hold an earlier halt's time and
    * reason.
@@ -25,7 +25,7 @@ export interface Timeouts {
   readonly gateway: Duration;
 }
 
-const TIMEOUTS: Timeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
+const TIMEOUTS: HaltTimeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
 const POLL_MS = 250;
 /**
  * Age at which a pending order counts as interrupted while a node is down. A lost node's trades stay "placed" forever,
@@ -38,13 +38,13 @@ export interface HaltOptions {
   readonly wait: Duration;
   /** Prints a progress message as soon as a part of the halt takes effect. */
   readonly say: (line: string) => void;
-  readonly timeouts?: Timeouts;
+  readonly timeouts?: HaltTimeouts;
 }
 
 type ConsulResult = StoredHalt | { readonly error: string };
 
 const captureConsulError = (request: Promise<StoredHalt>): Promise<ConsulResult> =>
-  request.catch((error: unknown) => ({ error: firstLine(error) }));
+  request.catch((error: unknown) => ({ error: firstErrorLine(error) }));
 
 function buildTradingState(
   consul: ConsulResult,
@@ -66,27 +66,31 @@ function buildTradingState(
  * Reads the state of the halt from Consul, the gateways and the kill switches.
  * @param known Consul's record, if the caller has already read it
  */
-export async function readTrading(access: TradingAccess, known?: ConsulResult): Promise<TradingState> {
+export async function readTradingState(access: TradingHaltClients, known?: ConsulResult): Promise<TradingState> {
   const consul = known ?? (await captureConsulError(access.store.read()));
   const databases = access.listDatabases("dataMoved" in consul && consul.dataMoved);
-  const gateways = Promise.all(access.gateways.map((gateway) => readGateway(access.store, gateway)));
+  const gateways = Promise.all(access.gateways.map((gateway) => readGatewayHaltState(access.store, gateway)));
   const interruptedAfter = gateways.then((states) =>
     states.some(({ state }) => state === "down") ? INTERRUPTED_AFTER : undefined,
   );
   const killSwitches = await Promise.all(
-    databases.map((database) => applyToKillSwitch(database, { kind: "read" }, interruptedAfter)),
+    databases.map((database) => runKillSwitchAction(database, { kind: "read" }, interruptedAfter)),
   );
   return buildTradingState(consul, await gateways, killSwitches);
 }
 
-/** Like {@link readTrading}, but returns undefined without further requests if Consul has no halt. */
-export async function readTradingIfHalted(access: TradingAccess): Promise<TradingState | undefined> {
+/** Like {@link readTradingState}, but returns undefined without further requests if Consul has no halt. */
+export async function readTradingStateIfHalted(access: TradingHaltClients): Promise<TradingState | undefined> {
   const consul = await captureConsulError(access.store.read());
-  return "error" in consul || consul.record?.state === "halted" ? readTrading(access, consul) : undefined;
+  return "error" in consul || consul.record?.state === "halted" ? readTradingState(access, consul) : undefined;
 }
 
 /** Halts trading at the gateways and the kill switch concurrently. An existing halt keeps its time and reason. */
-export async function haltTrading(access: TradingAccess, wanted: Halt, options: HaltOptions): Promise<TradingState> {
+export async function haltTrading(
+  access: TradingHaltClients,
+  wanted: TradingHalt,
+  options: HaltOptions,
+): Promise<TradingState> {
   const storing = captureConsulError(
     access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...wanted })),
   );
@@ -95,7 +99,7 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
     access.gateways.map(async (gateway) => {
       // If the halt could not be written to Consul, do not wait for the gateway to change. Only read its state, because
       // it may be halted already.
-      if ("error" in (await storing)) return readGateway(access.store, gateway);
+      if ("error" in (await storing)) return readGatewayHaltState(access.store, gateway);
       const state = await drainGateway(access, gateway, options);
       if (state.state === "down") interruptedAfter = INTERRUPTED_AFTER;
       return state;
@@ -109,14 +113,14 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
   const states = await Promise.all(
     access.listDatabases(stored?.dataMoved ?? false).map(async (database) => {
       const enable = (overwrite = false): Promise<KillSwitchState> =>
-        applyToKillSwitch(database, { kind: "enable", halt, overwrite }, interruptedAfter);
+        runKillSwitchAction(database, { kind: "enable", halt, overwrite }, interruptedAfter);
       const first = await enable();
       if (first.state !== "on") return first;
       options.say(`The kill switch is on in the ${database.name} database.`);
       await draining;
       // If the halt could not be written to Consul, the kill switch's reason must encode it, because the guardian has
       // no other record from which to complete the halt.
-      const unrecorded = "error" in (await storing) && !parseSwitchReason(first.reason);
+      const unrecorded = "error" in (await storing) && !parseKillSwitchReason(first.reason);
       // Turn the kill switch on again at every poll for orders in flight. A request to save the app's configuration
       // that already passed a gateway can clear the switch, and an order can trip the app's circuit breaker.
       return awaitOrders(await enable(unrecorded), enable, options);
@@ -132,23 +136,23 @@ export async function haltTrading(access: TradingAccess, wanted: Halt, options: 
 }
 
 function awaitGateway(
-  { store }: TradingAccess,
+  { store }: TradingHaltClients,
   gateway: Gateway,
   wanted: "halted" | "open",
   timeouts = TIMEOUTS,
 ): Promise<GatewayState> {
   return pollUntil(
-    () => readGateway(store, gateway),
+    () => readGatewayHaltState(store, gateway),
     ({ state }) => state === wanted || state === "down",
     { ms: timeouts.gateway.milliseconds, everyMs: POLL_MS },
   );
 }
 
-async function drainGateway(access: TradingAccess, gateway: Gateway, options: HaltOptions): Promise<GatewayState> {
+async function drainGateway(access: TradingHaltClients, gateway: Gateway, options: HaltOptions): Promise<GatewayState> {
   const first = await awaitGateway(access, gateway, "halted", options.timeouts);
   if (first.state === "halted") options.say(`The gateway on ${gateway.node} refuses orders.`);
   const wait = Duration.ms(Math.min(options.wait.milliseconds, INTERRUPTED_AFTER.milliseconds));
-  return awaitOrders(first, () => readGateway(access.store, gateway), { ...options, wait });
+  return awaitOrders(first, () => readGatewayHaltState(access.store, gateway), { ...options, wait });
 }
 
 async function awaitOrders<State extends { readonly inFlight: number }>(
@@ -165,10 +169,14 @@ async function awaitOrders<State extends { readonly inFlight: number }>(
  * Resumes trading. Ends the halt in Consul first, because the guardian would otherwise turn the kill switch on again.
  * @throws UserError if nothing was changed
  */
-export async function resumeTrading(access: TradingAccess, now: Date, timeouts?: Timeouts): Promise<TradingState> {
+export async function resumeTrading(
+  access: TradingHaltClients,
+  now: Date,
+  timeouts?: HaltTimeouts,
+): Promise<TradingState> {
   const refuse = (error: unknown): never => {
     throw new UserError(
-      `Trading was not resumed, because Consul cannot be used: ${firstLine(error)}. The gateways keep their state without it.\n` +
+      `Trading was not resumed, because Consul cannot be used: ${firstErrorLine(error)}. The gateways keep their state without it.\n` +
         "Fix: restore access to Consul, and repeat this command",
     );
   };
@@ -178,7 +186,7 @@ export async function resumeTrading(access: TradingAccess, now: Date, timeouts?:
       `Trading was not resumed, because orders would be placed on incomplete data.\nFix: ${blockers.join("; ")}`,
     );
   const databases = access.listDatabases(before.dataMoved);
-  const seen = await Promise.all(databases.map((database) => applyToKillSwitch(database, { kind: "read" })));
+  const seen = await Promise.all(databases.map((database) => runKillSwitchAction(database, { kind: "read" })));
   const reasons = seen.map(({ reason }) => reason);
   const stored = await access.store
     .update((record) => {
@@ -194,7 +202,7 @@ export async function resumeTrading(access: TradingAccess, now: Date, timeouts?:
     .catch(refuse);
   const [gateways, killSwitches] = await Promise.all([
     Promise.all(access.gateways.map((gateway) => awaitGateway(access, gateway, "open", timeouts))),
-    Promise.all(databases.map((database) => applyToKillSwitch(database, { kind: "clear" }))),
+    Promise.all(databases.map((database) => runKillSwitchAction(database, { kind: "clear" }))),
   ]);
   return buildTradingState(stored, gateways, killSwitches);
 }

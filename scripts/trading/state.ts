@@ -2,11 +2,11 @@
  * Types for the observed state of a trading halt's two layers, and pure functions that derive verdicts and exit codes
  * from it.
  */
-import type { Halt } from "../../runtime/guardian/halt-record";
+import type { TradingHalt } from "../../runtime/guardian/halt-record";
 import { EXIT } from "../command/exit-codes";
 
 /** Exit code: a halt is only partly in effect. */
-export const EXIT_PARTIAL = 4;
+export const EXIT_PARTIAL_HALT = 4;
 
 export interface GatewayState {
   readonly node: string;
@@ -36,7 +36,7 @@ export interface KillSwitchState {
 
 export interface TradingState {
   /** The halt in effect. Absent if no halt was requested, or its record cannot be read. */
-  readonly halt?: Halt;
+  readonly halt?: TradingHalt;
   /** The record in Consul, which the gateways follow. */
   readonly consul: { readonly state: "halted" | "open" | "unknown"; readonly error?: string };
   readonly gateways: readonly GatewayState[];
@@ -47,25 +47,25 @@ export interface TradingState {
  * Overall state of trading. "partial" means that one component stops orders, while another does not or could not be
  * checked.
  */
-export type Verdict = "halted" | "open" | "partial" | "unknown";
+export type HaltVerdict = "halted" | "open" | "partial" | "unknown";
 
-function combineVerdicts(parts: readonly Verdict[]): Verdict {
+function combineVerdicts(parts: readonly HaltVerdict[]): HaltVerdict {
   if (parts.every((part) => part === "open")) return "open";
   if (parts.every((part) => part === "halted")) return "halted";
   return parts.includes("halted") || parts.includes("partial") ? "partial" : "unknown";
 }
 
-export function judgeGateways({ consul, gateways }: TradingState): Verdict {
+export function judgeGatewayHalt({ consul, gateways }: TradingState): HaltVerdict {
   return combineVerdicts(gateways.map(({ state }) => (state === "down" ? consul.state : state)));
 }
 
-export function judgeKillSwitches({ killSwitches }: TradingState): Verdict {
+export function judgeKillSwitchHalt({ killSwitches }: TradingState): HaltVerdict {
   const verdicts = { on: ["halted"], off: ["open"], unknown: ["unknown"], unused: [] } as const;
   return combineVerdicts(killSwitches.flatMap(({ state }) => verdicts[state]));
 }
 
-export function judgeTrading(state: TradingState): Verdict {
-  const verdict = combineVerdicts([judgeGateways(state), judgeKillSwitches(state)]);
+export function judgeTradingHalt(state: TradingState): HaltVerdict {
+  const verdict = combineVerdicts([judgeGatewayHalt(state), judgeKillSwitchHalt(state)]);
   // A recorded halt counts as partial until both the gateways and the kill switches enforce it.
   return state.halt && verdict !== "halted" ? "partial" : verdict;
 }
@@ -79,15 +79,17 @@ export function hasOrdersInFlight({ killSwitches }: TradingState): boolean {
 }
 
 export function haltExitCode(state: TradingState): number {
-  const verdict = judgeTrading(state);
+  const verdict = judgeTradingHalt(state);
   if (verdict === "halted") return hasOrdersInFlight(state) ? EXIT.inconclusive : EXIT.ok;
-  return verdict === "partial" ? EXIT_PARTIAL : EXIT.failed;
+  return verdict === "partial" ? EXIT_PARTIAL_HALT : EXIT.failed;
 }
 
 export function resumeExitCode(state: TradingState): number {
-  return judgeTrading(state) === "halted" ? EXIT_PARTIAL : statusExitCode(state);
+  return judgeTradingHalt(state) === "halted" ? EXIT_PARTIAL_HALT : statusExitCode(state);
 }
 
 export function statusExitCode(state: TradingState): number {
-  return { halted: EXIT.ok, open: EXIT.ok, partial: EXIT_PARTIAL, unknown: EXIT.inconclusive }[judgeTrading(state)];
+  return { halted: EXIT.ok, open: EXIT.ok, partial: EXIT_PARTIAL_HALT, unknown: EXIT.inconclusive }[
+    judgeTradingHalt(state)
+  ];
 }

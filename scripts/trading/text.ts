@@ -1,11 +1,11 @@
 /** Formats the state of a trading halt for the operator. */
-import { parseSwitchReason, type Halt } from "../../runtime/guardian/halt-record";
+import { parseKillSwitchReason, type TradingHalt } from "../../runtime/guardian/halt-record";
 import { formatTable, pluralize } from "../command/format";
 import {
   hasOrdersInFlight,
-  judgeGateways,
-  judgeKillSwitches,
-  judgeTrading,
+  judgeGatewayHalt,
+  judgeKillSwitchHalt,
+  judgeTradingHalt,
   type GatewayState,
   type KillSwitchState,
   type TradingState,
@@ -13,25 +13,25 @@ import {
 
 const CLOSE_POSITIONS = "Open positions stay open. Close them in the app or at the exchange.";
 
-function formatHalt({ since, reason }: Halt): string {
+function formatHalt({ since, reason }: TradingHalt): string {
   return `since ${since ? `${since.slice(0, 19).replace("T", " ")} UTC` : "an unknown time"}: ${reason}`;
 }
 
-export function formatHeadline(state: TradingState): string {
+export function formatHaltHeadline(state: TradingState): string {
   const detail = state.halt ? ` ${formatHalt(state.halt)}` : ".";
   return {
     halted: `TRADING IS HALTED${detail}`,
     partial: `TRADING IS PARTLY HALTED${detail}`,
     open: "Trading is not halted.",
     unknown: "Whether trading is halted could not be checked.",
-  }[judgeTrading(state)];
+  }[judgeTradingHalt(state)];
 }
 
 /** Returns the names of the halt layers (gateways, kill switch) that were not confirmed to stop orders. */
-export function listMissingLayers(state: TradingState): string[] {
+export function listUnconfirmedHaltLayers(state: TradingState): string[] {
   return [
-    ...(judgeGateways(state) === "halted" ? [] : ["the gateway"]),
-    ...(judgeKillSwitches(state) === "halted" ? [] : ["the kill switch"]),
+    ...(judgeGatewayHalt(state) === "halted" ? [] : ["the gateway"]),
+    ...(judgeKillSwitchHalt(state) === "halted" ? [] : ["the kill switch"]),
   ];
 }
 
@@ -45,7 +45,7 @@ function formatGateway({ state, inFlight, error }: GatewayState): string {
 }
 
 function formatKillSwitch({ state, reason, inFlight, error }: KillSwitchState): string {
-  const cause = parseSwitchReason(reason) ? "" : ` (${reason ?? "no reason given"})`;
+  const cause = parseKillSwitchReason(reason) ? "" : ` (${reason ?? "no reason given"})`;
   return {
     on: `on${cause}${inFlight > 0 ? `; ${pluralize(inFlight, "order")} in flight` : ""}`,
     off: "off",
@@ -54,7 +54,7 @@ function formatKillSwitch({ state, reason, inFlight, error }: KillSwitchState): 
   }[state];
 }
 
-function formatReport(state: TradingState, advice: readonly string[], headline = formatHeadline(state)): string {
+function formatReport(state: TradingState, advice: readonly string[], headline = formatHaltHeadline(state)): string {
   const { consul, gateways, killSwitches } = state;
   const rows = [
     ...(consul.error ? [["Consul", `not checked: ${consul.error}`]] : []),
@@ -66,7 +66,7 @@ function formatReport(state: TradingState, advice: readonly string[], headline =
 
 function adviseOnPartialHalt(state: TradingState): string[] {
   return [
-    `Not confirmed: ${listMissingLayers(state).join(" and ")}. Orders may still get through. The guardian completes the halt when it can.`,
+    `Not confirmed: ${listUnconfirmedHaltLayers(state).join(" and ")}. Orders may still get through. The guardian completes the halt when it can.`,
     "Fix: repeat `gvfx trading halt` until it exits with 0. To be certain now, disable the API key at the exchange.",
   ];
 }
@@ -74,7 +74,7 @@ function adviseOnPartialHalt(state: TradingState): string[] {
 /** Returns advice for a kill switch that is on although no halt is in effect. */
 function adviseOnKillSwitch({ killSwitches }: TradingState): string[] {
   const enabled = killSwitches.filter(({ state }) => state === "on");
-  return enabled.length > 0 && enabled.every(({ reason }) => !parseSwitchReason(reason))
+  return enabled.length > 0 && enabled.every(({ reason }) => !parseKillSwitchReason(reason))
     ? [
         "The kill switch was not set by a halt, so a resume leaves it on.",
         "Fix: turn it off in the app when it is safe to trade",
@@ -91,7 +91,7 @@ function describeInterruptedOrders({ killSwitches }: TradingState): string[] {
 }
 
 export function formatHaltResult(state: TradingState): string {
-  const verdict = judgeTrading(state);
+  const verdict = judgeTradingHalt(state);
   if (verdict === "partial") return formatReport(state, [...adviseOnPartialHalt(state), CLOSE_POSITIONS]);
   if (verdict !== "halted")
     return formatReport(
@@ -116,11 +116,11 @@ export function formatHaltResult(state: TradingState): string {
 }
 
 export function formatResumeResult(state: TradingState): string {
-  return formatReport(state, judgeTrading(state) === "open" ? [] : adviseOnKillSwitch(state));
+  return formatReport(state, judgeTradingHalt(state) === "open" ? [] : adviseOnKillSwitch(state));
 }
 
 export function formatTradingStatus(state: TradingState): string {
-  if (judgeTrading(state) !== "partial") return formatReport(state, describeInterruptedOrders(state));
-  const ordered = state.halt !== undefined || judgeGateways(state) === "halted";
+  if (judgeTradingHalt(state) !== "partial") return formatReport(state, describeInterruptedOrders(state));
+  const ordered = state.halt !== undefined || judgeGatewayHalt(state) === "halted";
   return formatReport(state, ordered ? adviseOnPartialHalt(state) : adviseOnKillSwitch(state));
 }

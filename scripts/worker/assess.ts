@@ -4,7 +4,7 @@
  */
 import { JOBS } from "../../contracts/services";
 import type { LeaseObservation, WorkerObservation } from "./read-lease";
-import { SIDES, type Side } from "../systems/sides";
+import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 
 /** Command lines to suggest to the operator, formatted for the current environment. */
 export interface LeaseCommandHints {
@@ -15,7 +15,7 @@ export interface LeaseCommandHints {
    * Returns the `lease give` command for a side.
    * @param stated adds the flag that confirms that legacy's worker is stopped; only for "nomad"
    */
-  give(side: Side, stated?: { readonly legacyWorkerStopped: true }): string;
+  give(side: CutoverSide, stated?: { readonly legacyWorkerStopped: true }): string;
   /** Command that lists the worker processes on the legacy host. It prints nothing if none is running. */
   readonly listLegacyWorkers: string;
   /** Command that starts the worker on the legacy host. */
@@ -40,7 +40,7 @@ export type LeaseVerdict =
 export interface LeaseHolder {
   readonly session: string;
   /** The side that holds the lease, or undefined if it cannot be determined. */
-  readonly side: Side | undefined;
+  readonly side: CutoverSide | undefined;
   /** The Nomad allocation that reports this session as its own, if any. */
   readonly worker:
     | {
@@ -111,18 +111,18 @@ export function isHeldUnderCurrentOwner({ owner, lease }: Pick<LeaseObservation,
   return owner !== undefined && lease.session !== undefined && lease.index > owner.index;
 }
 
-export function parseSide(value: string | undefined): Side | undefined {
-  return SIDES.find((side) => side === value);
+export function parseLegacyOrNomad(value: string | undefined): CutoverSide | undefined {
+  return CUTOVER_SIDES.find((side) => side === value);
 }
 
 /** Returns the name of a side's worker for use in messages, such as "Nomad's worker". */
-export function workerLabel(side: Side): string {
+export function workerLabel(side: CutoverSide): string {
   return side === "nomad" ? "Nomad's worker" : "the legacy worker";
 }
 
 function describeAllowedWorker({ owner, names }: LeaseObservation): string {
   if (!owner) return `nobody: the key ${names.owner} does not exist yet`;
-  const side = parseSide(owner.value);
+  const side = parseLegacyOrNomad(owner.value);
   if (side) return `${workerLabel(side)} (${names.owner} is ${owner.value})`;
   return owner.value === "nobody"
     ? `nobody (${names.owner} is nobody, set by a rollback or an operator)`
@@ -133,7 +133,11 @@ function identifyHolder(seen: LeaseObservation): LeaseHolder | undefined {
   const { session, who } = seen.lease;
   if (session === undefined) return undefined;
   const worker = respondingWorkers(seen.workers).find(({ state }) => state.session === session);
-  const side = worker ? "nomad" : isHeldUnderCurrentOwner(seen) ? parseSide(seen.owner?.value) : parseHolderSide(who);
+  const side = worker
+    ? "nomad"
+    : isHeldUnderCurrentOwner(seen)
+      ? parseLegacyOrNomad(seen.owner?.value)
+      : parseHolderSide(who);
   return {
     session,
     side,
@@ -148,8 +152,8 @@ function identifyHolder(seen: LeaseObservation): LeaseHolder | undefined {
 }
 
 /** Parses the side from the description that a holder stores in the lease key: "nomad on server-1 (allocation ...)". */
-function parseHolderSide(who: string | undefined): Side | undefined {
-  return parseSide(/^(\w+) on /.exec(who ?? "")?.[1]);
+function parseHolderSide(who: string | undefined): CutoverSide | undefined {
+  return parseLegacyOrNomad(/^(\w+) on /.exec(who ?? "")?.[1]);
 }
 
 function respondingWorkers(workers: LeaseObservation["workers"]): Extract<WorkerObservation, { state: unknown }>[] {
@@ -161,7 +165,7 @@ function judgeHeldLease(
   { session, side, worker }: LeaseHolder,
   commands: LeaseCommandHints,
 ): LeaseJudgement {
-  const owner = parseSide(seen.owner?.value);
+  const owner = parseLegacyOrNomad(seen.owner?.value);
   const name = side ? workerLabel(side) : "an unknown worker";
   const on = worker ? ` on ${worker.node} (allocation ${worker.allocation.slice(0, 8)})` : "";
   const since = worker ? `, ${worker.phase} since ${worker.since}` : "";
@@ -210,7 +214,7 @@ function describeSessionExpiry({ session }: LeaseObservation): string {
   return `an unrenewed session expires at most ${session.ttlSeconds * 2} s after its last renewal, and the lease is free ${session.lockDelaySeconds} s later`;
 }
 
-function explainUnknownWorkerState({ workers }: LeaseObservation, side: Side | undefined): string {
+function explainUnknownWorkerState({ workers }: LeaseObservation, side: CutoverSide | undefined): string {
   if (side !== "nomad") return "the legacy worker is not queried";
   if ("problem" in workers) return workers.problem;
   return workers.flatMap((worker) => ("problem" in worker ? [`${worker.node}: ${worker.problem}`] : [])).join("; ");
@@ -224,7 +228,7 @@ function judgeFreeLease(seen: LeaseObservation, commands: LeaseCommandHints): Le
   });
   const { owner, workers, names } = seen;
   // A free lease does not prove that legacy's worker is stopped, because it may run without the lease.
-  const give = (side: Side): string =>
+  const give = (side: CutoverSide): string =>
     side === "nomad"
       ? `give it to ${workerLabel(side)}, once no legacy worker runs (${commands.listLegacyWorkers}): ${commands.give(side, { legacyWorkerStopped: true })}`
       : `give it to ${workerLabel(side)}: ${commands.give(side)}`;
@@ -233,9 +237,9 @@ function judgeFreeLease(seen: LeaseObservation, commands: LeaseCommandHints): Le
       `the lease ${names.lease} is free, and no worker acquires it without an owner`,
       `create the key: ${commands.deploy}`,
     );
-  switch (parseSide(owner.value)) {
+  switch (parseLegacyOrNomad(owner.value)) {
     case undefined:
-      return nobody("the lease is free, and no worker is allowed to acquire it", ...SIDES.map(give));
+      return nobody("the lease is free, and no worker is allowed to acquire it", ...CUTOVER_SIDES.map(give));
     case "legacy":
       // Only a worker that runs under the lease program acquires the lease. A manually started worker ignores it.
       return nobody(

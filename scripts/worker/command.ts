@@ -2,7 +2,7 @@
 import { Argument, Command, Option } from "commander";
 import type { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { createActionFactory, type CommandContext } from "../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
@@ -14,24 +14,24 @@ import type { Connection } from "../systems/connection";
 import { assessLease } from "./assess";
 import { explainLeaseQueryError } from "./query-errors";
 import { HANDOVER_TIMEOUT, handOverWorker, type HandoverResult } from "./handover";
-import { leaseAccess, leaseCommandHints, type LeaseAccess } from "./lease-access";
+import { createWorkerLeaseClients, leaseCommandHints, type WorkerLeaseClients } from "./lease-access";
 import { LEGACY_STOPPED_FLAG } from "./legacy-stop-guard";
 import { readLease } from "./read-lease";
-import { SIDES, type Side } from "../systems/sides";
+import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 import { formatLeaseAlarm, formatHandoverResult, formatLeaseStatus } from "./text";
 
 export interface LeaseDependencies extends CommandIo {
   /** Creates the clients for the lease. @default the environment's real clients */
-  readonly access?: (connection: Connection) => LeaseAccess;
+  readonly access?: (connection: Connection) => WorkerLeaseClients;
   /** Lists the workers that run without the lease. @default inspects the legacy host's processes */
   readonly unleased?: (connection: Connection) => Promise<readonly string[]>;
 }
 
-export function leaseCommand(environment: () => Environment, io: LeaseDependencies = {}): Command {
-  const { access = leaseAccess, unleased = findWorkersWithoutLease } = io;
+export function createLeaseCommand(environment: () => Environment, io: LeaseDependencies = {}): Command {
+  const { access = createWorkerLeaseClients, unleased = findWorkersWithoutLease } = io;
   const explain = async (error: unknown, { connection }: CommandContext): Promise<string> =>
     error instanceof UserError ? error.message : explainLeaseQueryError(error, () => access(connection));
-  const run = createActionFactory(environment, io, { explain });
+  const run = createCommandActionFactory(environment, io, { explain });
   const command = new Command("lease")
     .description("inspect the worker lease, or hand the worker over between legacy and Nomad")
     .addHelpText("after", CREDENTIALS_HELP);
@@ -64,7 +64,7 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
     .description(
       "hand the worker over: change the owner by check-and-set, and wait until the new owner holds the lease",
     )
-    .addArgument(new Argument("<side>", "the new owner").choices(SIDES))
+    .addArgument(new Argument("<side>", "the new owner").choices(CUTOVER_SIDES))
     .addOption(
       new Option("--timeout <duration>", "how long to wait for the new owner, for example 90s")
         .argParser(parseDuration)
@@ -90,7 +90,7 @@ export function leaseCommand(environment: () => Environment, io: LeaseDependenci
       run(
         async (
           { env, connection, printResult, json, write, signal },
-          to: Side,
+          to: CutoverSide,
           { timeout, legacyWorkerStopped }: { readonly timeout: Duration; readonly legacyWorkerStopped: boolean },
         ) => {
           const { sources, address } = access(connection);

@@ -3,14 +3,14 @@ import { serviceName } from "../../contracts/services";
 import type { KvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import type { TransportOptions } from "../systems/http";
-import type { LeaseKeys, LeaseSources, SessionDetails } from "./sources";
+import type { LeaseKeys, LeaseStateApi, SessionDetails } from "./sources";
 import type { RegisteredWorker } from "../systems/connection";
-import type { Side } from "../systems/sides";
+import type { CutoverSide } from "../systems/sides";
 import { ConsulCluster } from "../systems/consul/cluster";
 import { parseAllocationId } from "../systems/consul/client";
 
-export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
-  readonly keys: LeaseSources["keys"];
+export class LeaseConsulClient implements Omit<LeaseStateApi, "workerState"> {
+  readonly keys: LeaseStateApi["keys"];
   private readonly consul: ConsulCluster;
 
   /** @param addresses one or more Consul servers; each request goes to the first that responds */
@@ -61,7 +61,7 @@ export class LeaseConsul implements Omit<LeaseSources, "workerState"> {
     }));
   }
 
-  setOwner(to: Side | "nobody", index: number): Promise<boolean> {
+  setOwner(to: CutoverSide | "nobody", index: number): Promise<boolean> {
     // Write without KV flags, which clears the rollback marker that the guardian may have set on the owner key.
     return this.consul.compareAndSet(this.keys.owner, to, index);
   }

@@ -4,11 +4,17 @@
  * all state, so a handover can be interrupted and repeated at any time.
  */
 import { Duration } from "../../contracts/units";
-import { assessLease, parseSide, isHeldUnderCurrentOwner, type LeaseCommandHints, type LeaseStatus } from "./assess";
+import {
+  assessLease,
+  parseLegacyOrNomad,
+  isHeldUnderCurrentOwner,
+  type LeaseCommandHints,
+  type LeaseStatus,
+} from "./assess";
 import { isHeldByLegacy } from "./legacy-stop-guard";
 import { readLease, type LeaseObservation, type UnleasedWorkerLister } from "./read-lease";
-import type { LeaseKeys, LeaseSources, OwnerKey } from "./sources";
-import type { Side } from "../systems/sides";
+import type { LeaseKeys, LeaseStateApi, OwnerKey } from "./sources";
+import type { CutoverSide } from "../systems/sides";
 import { formatElapsed } from "../command/format";
 import type { HeldClaim } from "../procedure/claims";
 import { withLocks, type ActiveClaim } from "../procedure/lock-lifetime";
@@ -111,8 +117,8 @@ export type HandoverResult =
  * @throws Error if Consul cannot be queried; the owner key then shows whether it was changed
  */
 export async function handOverWorker(
-  sources: LeaseSources,
-  to: Side,
+  sources: LeaseStateApi,
+  to: CutoverSide,
   options: HandoverOptions,
 ): Promise<HandoverResult> {
   const { commands, say = () => undefined } = options;
@@ -120,7 +126,7 @@ export async function handOverWorker(
   const { owner } = before;
   if (!owner) return { outcome: "refused", why: "no-key", found: undefined };
   const found = assessLease(before, commands);
-  const side = parseSide(owner.value);
+  const side = parseLegacyOrNomad(owner.value);
   say(`found: may run: ${found.mayRun}; runs: ${found.runs}`);
   if (side === to && found.well) return { outcome: "already", status: found };
   if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
@@ -133,8 +139,8 @@ export async function handOverWorker(
 }
 
 async function performHandover(
-  sources: LeaseSources,
-  to: Side,
+  sources: LeaseStateApi,
+  to: CutoverSide,
   options: HandoverOptions,
   before: LeaseObservation,
   owner: OwnerKey,
@@ -179,7 +185,7 @@ async function checkUnleasedWorkers({
   }
 }
 
-async function changeOwner(sources: LeaseSources, to: Side, owner: OwnerKey): Promise<true | HandoverResult> {
+async function changeOwner(sources: LeaseStateApi, to: CutoverSide, owner: OwnerKey): Promise<true | HandoverResult> {
   let failure: unknown;
   try {
     if (await sources.setOwner(to, owner.index)) return true;
@@ -204,8 +210,8 @@ interface HolderWaitOptions extends HandoverOptions {
 }
 
 async function waitForHolder(
-  sources: LeaseSources,
-  to: Side,
+  sources: LeaseStateApi,
+  to: CutoverSide,
   {
     commands,
     timeout = HANDOVER_TIMEOUT,
@@ -263,7 +269,7 @@ async function waitForHolder(
 }
 
 async function readFinalStatus(
-  sources: LeaseSources,
+  sources: LeaseStateApi,
   commands: LeaseCommandHints,
   before: LeaseStatus | undefined,
 ): Promise<LeaseStatus | undefined> {

@@ -5,16 +5,16 @@ import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { gvfxInvocation } from "../command/invocation";
 import type { Connection } from "../systems/connection";
-import { commandHints } from "../systems/connect";
-import { findProcessCommand } from "../systems/legacy/processes";
-import { WRITER_ENTRY_FILES } from "../systems/legacy/types";
+import { createCommandHints } from "../systems/connect";
+import { buildProcessSearchCommand } from "../systems/legacy/processes";
+import { DATABASE_WRITER_ENTRY_FILES } from "../systems/legacy/types";
 import type { LeaseCommandHints } from "./assess";
-import { LeaseConsul } from "./consul";
+import { LeaseConsulClient } from "./consul";
 import { LEGACY_STOPPED_FLAG } from "./legacy-stop-guard";
-import type { LeaseSources, WorkerState } from "./sources";
+import type { LeaseStateApi, WorkerState } from "./sources";
 
-export interface LeaseAccess {
-  readonly sources: LeaseSources;
+export interface WorkerLeaseClients {
+  readonly sources: LeaseStateApi;
   /** Consul's address, for messages. */
   readonly address: string;
   /**
@@ -55,9 +55,9 @@ export function parseWorkerState(body: unknown): WorkerState {
  * Creates the clients that read and change an environment's lease.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export function leaseAccess(connection: Connection): LeaseAccess {
+export function createWorkerLeaseClients(connection: Connection): WorkerLeaseClients {
   const { addresses, token, transport, caVariable } = connection.consul();
-  const consul = new LeaseConsul(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
+  const consul = new LeaseConsulClient(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
   return {
     sources: {
       keys: consul.keys,
@@ -76,7 +76,7 @@ export function leaseAccess(connection: Connection): LeaseAccess {
 /** Returns the command lines to suggest for an environment's lease problems. */
 export function leaseCommandHints(env: Environment): LeaseCommandHints {
   const gvfx = gvfxInvocation(env.name);
-  const help = commandHints(env);
+  const help = createCommandHints(env);
   const { pidFiles, commands } = env.legacy;
   const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoted(env.legacy.checkout);
   // Only an interactive login shell has Bun on its PATH. Commands in a lab run without a login shell.
@@ -93,7 +93,7 @@ export function leaseCommandHints(env: Environment): LeaseCommandHints {
       commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,
     ),
     listLegacyWorkers: help.onLegacy(
-      `ps -ww -o pid,args -p "$(cat ${checkout}/${pidFiles.worker})" 2>/dev/null; ${findProcessCommand(WRITER_ENTRY_FILES.worker)}`,
+      `ps -ww -o pid,args -p "$(cat ${checkout}/${pidFiles.worker})" 2>/dev/null; ${buildProcessSearchCommand(DATABASE_WRITER_ENTRY_FILES.worker)}`,
     ),
   };
 }

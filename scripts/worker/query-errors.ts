@@ -1,8 +1,8 @@
 /** Explains why the worker lease could not be queried, and how to fix it. */
 import { UnexpectedResponse } from "../systems/http";
 import { checkService } from "../systems/service-check";
-import type { LeaseAccess } from "./lease-access";
-import { KeysHidden } from "../systems/consul/cluster";
+import type { WorkerLeaseClients } from "./lease-access";
+import { KeysHiddenByAcl } from "../systems/consul/cluster";
 import { consulCurlHint } from "../systems/consul/client";
 
 const REQUIRED_TOKEN = "the cutover operator's token, which can read both keys and write the owner";
@@ -13,11 +13,12 @@ const REQUIRED_TOKEN = "the cutover operator's token, which can read both keys a
  */
 export async function explainLeaseQueryError(
   error: unknown,
-  open: () => Pick<LeaseAccess, "address" | "caVariable" | "caGiven">,
+  open: () => Pick<WorkerLeaseClients, "address" | "caVariable" | "caGiven">,
 ): Promise<string> {
   const formatFailure = (what: string, fix: string): string =>
     `the worker lease could not be queried: ${what}\n  Fix: ${fix}`;
-  if (error instanceof KeysHidden) return formatFailure(error.message, `set CONSUL_HTTP_TOKEN to ${REQUIRED_TOKEN}`);
+  if (error instanceof KeysHiddenByAcl)
+    return formatFailure(error.message, `set CONSUL_HTTP_TOKEN to ${REQUIRED_TOKEN}`);
   if (error instanceof UnexpectedResponse && error.status === 403)
     return formatFailure(
       `${error.message}: the token is unknown to Consul, or lacks permission`,

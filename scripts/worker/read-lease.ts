@@ -3,14 +3,14 @@
  * recorded in the result.
  */
 import { z } from "zod";
-import type { LeaseKeys, LeaseSources, SessionDetails, WorkerState } from "./sources";
+import type { LeaseKeys, LeaseStateApi, SessionDetails, WorkerState } from "./sources";
 import type { RegisteredWorker } from "../systems/connection";
 
 /** A registered worker, with either its reported state or the reason why it could not be queried. */
 export type WorkerObservation = RegisteredWorker & ({ readonly state: WorkerState } | { readonly problem: string });
 
 export interface LeaseObservation extends LeaseKeys {
-  readonly names: LeaseSources["keys"];
+  readonly names: LeaseStateApi["keys"];
   /** The holder's session, or the reason why it could not be read. Undefined while the lease is free. */
   readonly session: SessionDetails | "gone" | "hidden" | { readonly problem: string } | undefined;
   readonly workers: readonly WorkerObservation[] | { readonly problem: string };
@@ -36,7 +36,7 @@ const MAX_READ_ATTEMPTS = 3;
  * Reads the current state of the lease and the workers.
  * @throws Error if the keys cannot be read
  */
-export async function readLease(sources: LeaseSources, seeUnleased?: UnleasedWorkerLister): Promise<LeaseObservation> {
+export async function readLease(sources: LeaseStateApi, seeUnleased?: UnleasedWorkerLister): Promise<LeaseObservation> {
   const [seen, unleased] = await Promise.all([
     readLeaseFromConsul(sources),
     seeUnleased && captureProblem(seeUnleased),
@@ -44,7 +44,7 @@ export async function readLease(sources: LeaseSources, seeUnleased?: UnleasedWor
   return { ...seen, ...(unleased ? { unleased } : {}) };
 }
 
-async function readLeaseFromConsul(sources: LeaseSources): Promise<LeaseObservation> {
+async function readLeaseFromConsul(sources: LeaseStateApi): Promise<LeaseObservation> {
   for (let left = MAX_READ_ATTEMPTS; ; left -= 1) {
     const [keys, workers] = await Promise.all([sources.readKeys(), observeWorkers(sources)]);
     const { session: id } = keys.lease;
@@ -53,7 +53,7 @@ async function readLeaseFromConsul(sources: LeaseSources): Promise<LeaseObservat
   }
 }
 
-async function observeWorkers(sources: LeaseSources): Promise<LeaseObservation["workers"]> {
+async function observeWorkers(sources: LeaseStateApi): Promise<LeaseObservation["workers"]> {
   const registered = await captureProblem(() => sources.workers());
   if ("problem" in registered) return registered;
   return Promise.all(

@@ -4,7 +4,7 @@
  */
 import type { Duration } from "../../contracts/units";
 import { HANDOVER_TIMEOUT, LEASE_POLL_INTERVAL, sleepUnlessAborted, type HandoverOptions } from "./handover";
-import type { LeaseSources } from "./sources";
+import type { LeaseStateApi } from "./sources";
 
 export interface RevokeOptions extends Pick<HandoverOptions, "signal" | "now" | "wait"> {
   /** Time allowed from the owner change until the lease is released. @default 60 s */
@@ -34,7 +34,7 @@ export type RevokeResult =
  * changed
  */
 export async function revokeWorkerOwnership(
-  sources: LeaseSources,
+  sources: LeaseStateApi,
   { timeout = HANDOVER_TIMEOUT, signal, now = () => performance.now(), wait = sleepUnlessAborted }: RevokeOptions = {},
 ): Promise<RevokeResult> {
   const began = now();

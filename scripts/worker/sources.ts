@@ -2,7 +2,7 @@
  * The interface through which the `gvfx lease` commands read and change the lease's state. It is implemented with
  * requests to Consul and to the workers, and by test doubles.
  */
-import type { Side } from "../systems/sides";
+import type { CutoverSide } from "../systems/sides";
 import type { RegisteredWorker } from "../systems/connection";
 
 export interface OwnerKey {
@@ -62,7 +62,7 @@ export interface WorkerState {
   readonly publicAddress?: { readonly address: string | null; readonly expected: boolean | null };
 }
 
-export interface LeaseSources {
+export interface LeaseStateApi {
   readonly keys: { readonly owner: string; readonly lease: string };
   /** Reads both keys in one consistent read. @throws Error if the Consul request fails */
   readKeys(): Promise<LeaseKeys>;
@@ -74,5 +74,5 @@ export interface LeaseSources {
   /** Queries a worker's /state endpoint. @throws Error if the worker is unreachable */
   workerState(worker: RegisteredWorker): Promise<WorkerState>;
   /** Sets the owner key with check-and-set. @returns false if the key has changed since `index` */
-  setOwner(to: Side | "nobody", index: number): Promise<boolean>;
+  setOwner(to: CutoverSide | "nobody", index: number): Promise<boolean>;
 }

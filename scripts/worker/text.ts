@@ -3,7 +3,7 @@ import { workerLabel, type LeaseCommandHints, type LeaseStatus } from "./assess"
 import { formatTable, formatElapsed } from "../command/format";
 import type { HandoverResult } from "./handover";
 import { LEGACY_STOPPED_FLAG, formatLegacyStopUnconfirmed } from "./legacy-stop-guard";
-import { SIDES, type Side } from "../systems/sides";
+import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 
 /** Returns a warning headline if two workers or no worker is running, and otherwise undefined. */
 export function formatLeaseAlarm({ verdict, owner, seen: { unleased } }: LeaseStatus): string | undefined {
@@ -76,8 +76,8 @@ function workerRows({ workers }: LeaseStatus["seen"]): [string, string][] {
 }
 
 /** Formats the result of a handover. @param to the side that was to receive the worker */
-export function formatHandoverResult(result: HandoverResult, to: Side, commands: LeaseCommandHints): string {
-  const other = SIDES.find((side) => side !== to)!;
+export function formatHandoverResult(result: HandoverResult, to: CutoverSide, commands: LeaseCommandHints): string {
+  const other = CUTOVER_SIDES.find((side) => side !== to)!;
   const back = `${commands.give(other)}${other === "nomad" ? ` (with ${LEGACY_STOPPED_FLAG}, once no legacy worker runs)` : ""}`;
   switch (result.outcome) {
     case "already":

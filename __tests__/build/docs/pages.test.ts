@@ -1,7 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { docsCommand } from "../../../scripts/build/docs/command";
-import { listStackAddresses, FOUNDATION_ROWS, rowAddresses } from "../../../scripts/build/docs/foundation";
+import {
+  listStackAddresses,
+  FOUNDATION_COMPONENT_ROWS,
+  listComponentAddresses,
+} from "../../../scripts/build/docs/foundation";
 import { renderHeadlineFigures } from "../../../scripts/build/docs/readme";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -36,10 +40,18 @@ test("each address that docs/reference/foundation.md names is in the synthesized
 
 test("each row of the foundation table has a resource address, and each address has a row", () => {
   const all = listStackAddresses(foundation);
-  for (const row of FOUNDATION_ROWS)
-    expect([row.component, rowAddresses(row, all).length]).toEqual([row.component, expect.any(Number)]);
-  expect(FOUNDATION_ROWS.filter((row) => rowAddresses(row, all).length === 0).map((row) => row.component)).toEqual([]);
-  expect(all.filter((address) => !FOUNDATION_ROWS.some((row) => rowAddresses(row, all).includes(address)))).toEqual([]);
+  for (const row of FOUNDATION_COMPONENT_ROWS)
+    expect([row.component, listComponentAddresses(row, all).length]).toEqual([row.component, expect.any(Number)]);
+  expect(
+    FOUNDATION_COMPONENT_ROWS.filter((row) => listComponentAddresses(row, all).length === 0).map(
+      (row) => row.component,
+    ),
+  ).toEqual([]);
+  expect(
+    all.filter(
+      (address) => !FOUNDATION_COMPONENT_ROWS.some((row) => listComponentAddresses(row, all).includes(address)),
+    ),
+  ).toEqual([]);
 });
 
 test("the README's figures are the measurements with a bold label, each linked to its section", () => {

@@ -5,20 +5,25 @@ import { PROMISES } from "../../../contracts/singleton";
 import { loadEnvironment } from "../../../environments/load";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
-import { INEQUALITIES } from "../../../environments/singleton/inequalities";
+import { LEASE_TIMING_INEQUALITIES } from "../../../environments/singleton/inequalities";
 import { WORKER_SETTING_ROWS } from "../../../scripts/build/docs/worker-settings";
-import { readDrillMargins, replaceMarkedTables, workerPage, workerTables } from "../../../scripts/build/docs/worker";
+import {
+  readDrillTimingMargins,
+  replaceMarkedTables,
+  renderWorkerPage,
+  renderWorkerPageTables,
+} from "../../../scripts/build/docs/worker";
 import { environment } from "../../jobs/worked-example";
-import { keepMeasurements } from "../../../scripts/build/docs/drill";
+import { carryOverDrillMeasurements } from "../../../scripts/build/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");
 
 test("each inequality and each promise is a row, measured or not", () => {
-  const { inequalities, promises, margins } = workerTables([environment], {
+  const { inequalities, promises, margins } = renderWorkerPageTables([environment], {
     "dead-after": { measuredMs: 9_120.4, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
   });
-  for (const { id } of INEQUALITIES) expect(inequalities).toContain(`| \`${id}\` (`);
+  for (const { id } of LEASE_TIMING_INEQUALITIES) expect(inequalities).toContain(`| \`${id}\` (`);
   for (const { id } of PROMISES) expect(promises).toContain(`| \`${id}\` |`);
   expect(margins).toMatch(/^\| `dead-after` .*\| 9\.12 s against 10 s \(7 /m);
   expect(margins).toMatch(/^\| `take-over` .*\| not measured yet \|$/m);
@@ -33,7 +38,7 @@ test("each environment has its own margins and values", () => {
     name: "slow",
     lease: { ...production.lease, lockDelay: "14s" },
   });
-  const { inequalities, settings } = workerTables([environment, slow], {});
+  const { inequalities, settings } = renderWorkerPageTables([environment, slow], {});
   expect(inequalities).toContain("| lease.deadAfter ≤ lease.lockDelay | 10s ≤ 12s: 2s | 10s ≤ 14s: 4s | 1s |");
   expect(settings).toContain("| lease.lockDelay | 12s | 14s |");
 });
@@ -48,8 +53,8 @@ test("every value of the lease section is a setting, and the place that sets it 
 });
 
 test("the lab shares the values that the page shows", () => {
-  expect(workerTables([{ ...loadEnvironment("lab"), name: "" }], {})).toEqual(
-    workerTables([{ ...environment, name: "" }], {}),
+  expect(renderWorkerPageTables([{ ...loadEnvironment("lab"), name: "" }], {})).toEqual(
+    renderWorkerPageTables([{ ...environment, name: "" }], {}),
   );
 });
 
@@ -59,21 +64,21 @@ test("only the text between the markers is replaced, and a page without them is 
     "before\n<!-- a: made by npm run docs -->\nnew\n<!-- end of a -->\nafter\n",
   );
   expect(() => replaceMarkedTables(page, { b: "new" })).toThrow(/<!-- b: made by npm run docs -->/);
-  expect(workerPage(environment)).toContain("## Limits of the guarantee");
+  expect(renderWorkerPage(environment)).toContain("## Limits of the guarantee");
 });
 
 test("the drill's report is read, and a malformed one is an error", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-drill-"));
   try {
     const file = join(folder, "drill.json");
-    expect(readDrillMargins(file)).toEqual({});
+    expect(readDrillTimingMargins(file)).toEqual({});
     writeFileSync(
       file,
       JSON.stringify({ margins: { "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } }, environment: "lab" }),
     );
-    expect(readDrillMargins(file)).toEqual({ "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } });
+    expect(readDrillTimingMargins(file)).toEqual({ "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } });
     writeFileSync(file, JSON.stringify({ margins: { "take-over": { measuredMs: "33 s" } } }));
-    expect(() => readDrillMargins(file)).toThrow();
+    expect(() => readDrillTimingMargins(file)).toThrow();
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -89,8 +94,9 @@ test("without a record, a regenerated row keeps its own measurement and takes th
     name: "slow",
     lease: { ...production.lease, lockDelay: "14s" },
   });
-  const render = (...args: Parameters<typeof workerTables>) => Object.values(workerTables(...args)).join("\n");
+  const render = (...args: Parameters<typeof renderWorkerPageTables>) =>
+    Object.values(renderWorkerPageTables(...args)).join("\n");
   const previous = render([environment], margins);
   for (const text of [previous, previous.replaceAll("\n", "\r\n")])
-    expect(keepMeasurements(render([slow], {}), text)).toBe(render([slow], margins));
+    expect(carryOverDrillMeasurements(render([slow], {}), text)).toBe(render([slow], margins));
 });

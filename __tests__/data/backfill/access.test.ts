@@ -4,7 +4,11 @@ import type { AddressInfo } from "node:net";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import { apiAddresses, backfillAccess, ingestionRunTimeout } from "../../../scripts/data/backfill/backfill-access";
+import {
+  apiAddresses,
+  createBackfillAccess,
+  ingestionRunTimeout,
+} from "../../../scripts/data/backfill/backfill-access";
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { problem } from "../../command/problem";
 import { environment as production } from "../../jobs/worked-example";
@@ -24,7 +28,7 @@ test("Nomad's API is reached through either node's gateway, legacy's on its host
 });
 
 test("without a token, Nomad's API is not called, and the error says where to find the token", async () => {
-  const { api } = backfillAccess(connect(production, {}), "nomad");
+  const { api } = createBackfillAccess(connect(production, {}), "nomad");
   await expect(api()).rejects.toThrow(MissingCredential);
   await expect(api()).rejects.toThrow(/API_TOKEN="\$\(vault kv get -mount=gvfx -field=API_TOKEN app\/api-token\)"/);
 });
@@ -41,7 +45,7 @@ test("an unreachable API is reported with every address that was tried", async (
       ports: { ...production.legacy.ports, api: port as never },
     },
   };
-  const { api } = backfillAccess(connect(env, {}), "legacy");
+  const { api } = createBackfillAccess(connect(env, {}), "legacy");
   await expect(api()).rejects.toThrow(
     problem("no-api-answers", { failures: [`http://127.0.0.1:${port} answered 503`] }),
   );
@@ -57,7 +61,7 @@ test("the health check and the backfill name their side, so that a gateway does 
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   const gateway = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const connection = { ...connect(production, { API_TOKEN: "token" }), urls: () => [gateway] };
-  const api = await backfillAccess(connection, "nomad").api();
+  const api = await createBackfillAccess(connection, "nomad").api();
   await api.ingest({ pair: "BTC-USDT", intervals: ["1m"], maxBatches: 1 });
   await new Promise((done) => server.close(done));
   expect(requests).toEqual(["GET /health nomad", "POST /ingestion/bingx/backfill nomad"]);

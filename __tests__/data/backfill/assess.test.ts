@@ -4,13 +4,13 @@ import { production } from "../../../environments/example";
 import { Duration } from "../../../contracts/units";
 import { edited } from "../../environments/edit";
 import {
-  assessCandles,
-  assessTimedFeed,
+  assessCandleCoverage,
+  assessFeedCoverage,
   coverageWindow,
   type CoverageSettings,
-  type TimestampReading,
+  type RowTimestampsResult,
 } from "../../../scripts/data/backfill/assess";
-import { type Gap, type Series } from "../../../scripts/data/backfill/report";
+import { type CoverageGap, type SeriesCoverage } from "../../../scripts/data/backfill/report";
 import { worstVerdict } from "../../../scripts/command/verdict";
 
 const MINUTE = 60_000;
@@ -28,8 +28,8 @@ function grid(stepMs: number, from: number): number[] {
 }
 const candles = (interval: string, stepMs: number): number[] =>
   grid(stepMs, coverageWindow("candles", settings, NOW, interval).from);
-const whole = (): Map<string, TimestampReading> =>
-  new Map<string, TimestampReading>([
+const whole = (): Map<string, RowTimestampsResult> =>
+  new Map<string, RowTimestampsResult>([
     ["1m", candles("1m", MINUTE)],
     ["1h", candles("1h", 60 * MINUTE)],
   ]);
@@ -37,7 +37,7 @@ const every = (stepMs: number, feed: "ticker" | "funding"): number[] =>
   grid(stepMs, coverageWindow(feed, settings, NOW).from);
 
 test("a full day of candles in every interval passes", () => {
-  expect(assessCandles("BTC-USDT", whole(), settings, NOW)).toMatchObject({
+  expect(assessCandleCoverage("BTC-USDT", whole(), settings, NOW)).toMatchObject({
     pair: "BTC-USDT",
     feed: "candles",
     table: "bingx_candles",
@@ -50,10 +50,10 @@ test("a full day of candles in every interval passes", () => {
 /** Planted candle defects, each with the only interval that must be reported and the expected finding. */
 const DEFECTS: readonly (readonly [
   string,
-  (readings: Map<string, TimestampReading>) => void,
+  (readings: Map<string, RowTimestampsResult>) => void,
   "fail" | "inconclusive",
   string,
-  Partial<Series> | undefined,
+  Partial<SeriesCoverage> | undefined,
 ])[] = [
   [
     "one candle missing in one interval",
@@ -74,7 +74,7 @@ const DEFECTS: readonly (readonly [
     (r) => r.set("1m", candles("1m", MINUTE).slice(100)),
     "fail",
     "1m",
-    { missing: 100, gaps: [expect.objectContaining({ from: "2026-03-09T12:00:30.000Z" }) as Gap] },
+    { missing: 100, gaps: [expect.objectContaining({ from: "2026-03-09T12:00:30.000Z" }) as CoverageGap] },
   ],
   ["no candle at all of an interval", (r) => r.set("1h", []), "fail", "1h", { rows: 0 }],
   [
@@ -95,16 +95,16 @@ const DEFECTS: readonly (readonly [
 test.each(DEFECTS)("%s", (_, plant, verdict, interval, found) => {
   const readings = whole();
   plant(readings);
-  const cell = assessCandles("BTC-USDT", readings, settings, NOW);
+  const cell = assessCandleCoverage("BTC-USDT", readings, settings, NOW);
   expect(cell.verdict).toBe(verdict);
   expect(cell.reasons).toEqual([expect.stringMatching(`^${interval}: `)]);
   expect(cell.series.find((one) => one.interval === interval)).toEqual(found && expect.objectContaining(found));
 });
 
 test("a failure together with an inconclusive result is a failure, and both are reported", () => {
-  const cell = assessCandles(
+  const cell = assessCandleCoverage(
     "BTC-USDT",
-    new Map<string, TimestampReading>([
+    new Map<string, RowTimestampsResult>([
       ["1m", []],
       ["1h", { unread: "away" }],
     ]),
@@ -121,32 +121,34 @@ test("a failure together with an inconclusive result is a failure, and both are 
 test("an interval as long as the window is checked over two candles", () => {
   const month = coverageWindow("candles", settings, NOW, "1M");
   expect(NOW - month.from).toBeGreaterThan(60 * 24 * 3_600_000);
-  const cell = assessCandles(
+  const cell = assessCandleCoverage(
     "BTC-USDT",
     new Map([["1M", ["2026-02-01", "2026-03-01"].map((date) => Date.parse(date))]]),
     settings,
     NOW,
   );
   expect(cell.verdict).toBe("pass");
-  expect(assessCandles("BTC-USDT", new Map([["1M", [Date.parse("2026-02-01")]]]), settings, NOW).verdict).toBe("pass");
-  expect(assessCandles("BTC-USDT", new Map<string, TimestampReading>([["1M", []]]), settings, NOW).verdict).toBe(
-    "fail",
+  expect(assessCandleCoverage("BTC-USDT", new Map([["1M", [Date.parse("2026-02-01")]]]), settings, NOW).verdict).toBe(
+    "pass",
   );
+  expect(
+    assessCandleCoverage("BTC-USDT", new Map<string, RowTimestampsResult>([["1M", []]]), settings, NOW).verdict,
+  ).toBe("fail");
 });
 
 test("a feed without history is judged by its longest silence", () => {
-  expect(assessTimedFeed("BTC-USDT", "ticker", every(5_000, "ticker"), settings, NOW)).toMatchObject({
+  expect(assessFeedCoverage("BTC-USDT", "ticker", every(5_000, "ticker"), settings, NOW)).toMatchObject({
     verdict: "pass",
     table: "bingx_tickers",
   });
   const quiet = every(5_000, "ticker").filter((time) => time < NOW - 70_000 || time > NOW - 30_000);
-  expect(assessTimedFeed("BTC-USDT", "ticker", quiet, settings, NOW)).toMatchObject({
+  expect(assessFeedCoverage("BTC-USDT", "ticker", quiet, settings, NOW)).toMatchObject({
     verdict: "fail",
     reasons: [expect.stringMatching(/ 50 s, .* 30 s, /)],
     series: [{ gapCount: 1, longestSilenceMs: 50_000 }],
   });
   expect(
-    assessTimedFeed(
+    assessFeedCoverage(
       "BTC-USDT",
       "ticker",
       every(5_000, "ticker").filter((time) => time < NOW - 40_000),
@@ -154,12 +156,12 @@ test("a feed without history is judged by its longest silence", () => {
       NOW,
     ).verdict,
   ).toBe("fail");
-  expect(assessTimedFeed("BTC-USDT", "ticker", [], settings, NOW)).toMatchObject({
+  expect(assessFeedCoverage("BTC-USDT", "ticker", [], settings, NOW)).toMatchObject({
     verdict: "fail",
     reasons: [expect.stringMatching(/ 3 min$/)],
     series: [{ rows: 0 }],
   });
-  expect(assessTimedFeed("BTC-USDT", "ticker", { unread: "away" }, settings, NOW)).toMatchObject({
+  expect(assessFeedCoverage("BTC-USDT", "ticker", { unread: "away" }, settings, NOW)).toMatchObject({
     verdict: "inconclusive",
     reasons: ["away"],
     series: [],
@@ -169,8 +171,8 @@ test("a feed without history is judged by its longest silence", () => {
 test("funding is judged over the history, in steps of eight hours", () => {
   const settlements = every(8 * 3_600_000, "funding");
   expect(settlements).toHaveLength(3);
-  expect(assessTimedFeed("BTC-USDT", "funding", settlements, settings, NOW).verdict).toBe("pass");
-  expect(assessTimedFeed("BTC-USDT", "funding", settlements.toSpliced(1, 1), settings, NOW)).toMatchObject({
+  expect(assessFeedCoverage("BTC-USDT", "funding", settlements, settings, NOW).verdict).toBe("pass");
+  expect(assessFeedCoverage("BTC-USDT", "funding", settlements.toSpliced(1, 1), settings, NOW)).toMatchObject({
     verdict: "fail",
     series: [{ gapCount: 1, longestSilenceMs: 16 * 3_600_000 }],
   });
@@ -204,5 +206,5 @@ test.each(PLANTED)("the environment is refused for %s", (_, edits, message) => {
 });
 
 test("an alias without rows fails like any other pair", () => {
-  expect(assessTimedFeed("Gold-USDT", "ticker", [], coverage, NOW).verdict).toBe("fail");
+  expect(assessFeedCoverage("Gold-USDT", "ticker", [], coverage, NOW).verdict).toBe("fail");
 });

@@ -8,9 +8,9 @@ import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfill } from "../../../scripts/data/backfill/backfill";
 import { DatabaseMismatchError } from "../../../scripts/data/backfill/ingest-call";
 import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
-import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
-import { openJournal, type PairResult } from "../../../scripts/data/backfill/journal";
-import { LOCK_FEED, type MarketData } from "../../../scripts/data/backfill/market-data";
+import { createConvexMarketData } from "../../../scripts/data/backfill/convex-market-data";
+import { openJournal, type PairBackfillResult } from "../../../scripts/data/backfill/journal";
+import { INGEST_LOCK_FEED, type MarketData } from "../../../scripts/data/backfill/market-data";
 import { silentProgress } from "../../../scripts/command/progress";
 import { problem } from "../../command/problem";
 import { MemoryStore } from "../../lab/convex/memory-store";
@@ -49,7 +49,7 @@ interface Circumstances {
 /** Runs the backfill once, like a new process. The clock advances only during waits. */
 async function run({
   on = platform,
-  data = convexMarketData(createConvexQueryClient(on.convex, undefined, Duration.ms(1))),
+  data = createConvexMarketData(createConvexQueryClient(on.convex, undefined, Duration.ms(1))),
   token = TOKEN,
   pairs = SCOPE.pairs,
   maxCalls = 5,
@@ -57,7 +57,7 @@ async function run({
   onWait,
   onCall,
   signal,
-}: Circumstances = {}): Promise<PairResult[]> {
+}: Circumstances = {}): Promise<PairBackfillResult[]> {
   const journal = openJournal(folder, { ...SCOPE, pairs });
   let clock = 0;
   const api = createIngestionClient(on.api, token);
@@ -91,7 +91,7 @@ async function run({
   }
 }
 
-const lockRuns = (): unknown[] => platform.rows("ingestion_runs").filter(({ feed }) => feed === LOCK_FEED);
+const lockRuns = (): unknown[] => platform.rows("ingestion_runs").filter(({ feed }) => feed === INGEST_LOCK_FEED);
 const journalText = (): string =>
   readFileSync(
     join(
@@ -140,7 +140,7 @@ test("a call that never arrived is reported, the other pairs continue, and the n
 
 test("after a kill during a call, the next run looks up that call's outcome before it makes another", async () => {
   const stop = new AbortController();
-  const data = convexMarketData(createConvexQueryClient(platform.convex, undefined, Duration.ms(1)));
+  const data = createConvexMarketData(createConvexQueryClient(platform.convex, undefined, Duration.ms(1)));
   const running = run({ signal: stop.signal });
   while (platform.calls.length === 0) await setImmediate();
   stop.abort();
@@ -160,7 +160,7 @@ test("waits while the app runs its own ingestion, and calls when the lock is fre
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
-    feed: LOCK_FEED,
+    feed: INGEST_LOCK_FEED,
     trigger: "schedule",
   });
   const [{ id }] = platform.rows("ingestion_runs");
@@ -179,12 +179,12 @@ test("waits while the app runs its own ingestion, and calls when the lock is fre
 describe("beside a worker that holds the lock most of the time", () => {
   const pairs = ["BTC-USDT"];
   const manualRuns = (): unknown[] =>
-    platform.rows("ingestion_runs").filter(({ feed, trigger }) => feed === LOCK_FEED && trigger === "manual");
+    platform.rows("ingestion_runs").filter(({ feed, trigger }) => feed === INGEST_LOCK_FEED && trigger === "manual");
 
   test("it calls within the gap between two cycles, although reading the database's clock takes longer", async () => {
     const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(3));
     await worker.advance(Duration.seconds(4));
-    const data = convexMarketData(createConvexQueryClient(platform.convex));
+    const data = createConvexMarketData(createConvexQueryClient(platform.convex));
     const slowNow = (): Promise<number> => worker.advance(Duration.ms(750)).then(data.now);
     const results = await run({ data: { ...data, now: slowNow }, onWait: (time) => worker.advance(time) });
     expect(results).toMatchObject([{ outcome: "covered" }, { outcome: "covered" }]);
@@ -239,7 +239,7 @@ test("a lock that is never released ends the run with a hint on what to check", 
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
-    feed: LOCK_FEED,
+    feed: INGEST_LOCK_FEED,
     trigger: "schedule",
   });
   await expect(run({ runTimeout: Duration.seconds(20) })).rejects.toThrow(

@@ -7,11 +7,11 @@ import { Duration } from "../../../contracts/units";
 import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import type { Fields } from "../../../lab/doubles/convex/values/value";
+import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfillCommands, type BackfillDependencies } from "../../../scripts/data/backfill/command";
 import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
-import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
+import { createConvexMarketData } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
 import { startPlatform, TOKEN, type Platform } from "./platform";
@@ -60,7 +60,7 @@ async function fill(pair: string, keep: (feed: Feed, time: number) => boolean = 
       times
         .filter((time) => keep(feed, time))
         .reverse()
-        .map((time): Fields => ({
+        .map((time): ConvexObject => ({
           pair,
           [FEED_RECORDS[feed].time]: iso(time),
           ...(feed === "candles" ? { interval: "1m" } : {}),
@@ -95,7 +95,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
     progress: silentProgress,
     folder: () => folder,
     access: async (_env, _side, signal) => ({
-      data: convexMarketData(createConvexQueryClient(platform.convex, signal, Duration.ms(1))),
+      data: createConvexMarketData(createConvexQueryClient(platform.convex, signal, Duration.ms(1))),
       api: async () => createIngestionClient(platform.api, TOKEN),
     }),
     wait: async () => void (await new Promise((done) => setTimeout(done, 2))),

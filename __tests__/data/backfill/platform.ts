@@ -9,12 +9,12 @@ import { ApiDouble } from "../../../lab/doubles/backend/api/app";
 import { RequestTracker } from "../../../lab/doubles/backend/api/request-tracker";
 import { BingxClient } from "../../../lab/doubles/backend/bingx";
 import { readBackendSettings } from "../../../lab/doubles/backend/settings";
-import type { Store } from "../../../lab/doubles/backend/store";
+import type { BackendStore } from "../../../lab/doubles/backend/store";
 import { parseFunctionCall } from "../../../lab/doubles/convex/http/calls";
 import type { IndexRange } from "../../../lab/doubles/convex/store/documents";
 import { parseDocumentFields, type StoredDocument } from "../../../lab/doubles/convex/values/document";
-import { encodeCleanJson, type Fields } from "../../../lab/doubles/convex/values/value";
-import { Exchange } from "../../../lab/doubles/exchange/app";
+import { encodeCleanJson, type ConvexObject } from "../../../lab/doubles/convex/values/value";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { EXCHANGE_URL, MINIMAL_ENV } from "../../lab/backend/api-double";
 import { MemoryStore } from "../../lab/convex/memory-store";
 
@@ -36,9 +36,9 @@ export type Network =
  * The Convex double's in-memory store. Parses each document only once, because thousands of rows are read repeatedly.
  */
 class IndexedStore extends MemoryStore {
-  private readonly parsed = new WeakMap<StoredDocument, Fields>();
+  private readonly parsed = new WeakMap<StoredDocument, ConvexObject>();
 
-  private fields(document: StoredDocument): Fields {
+  private fields(document: StoredDocument): ConvexObject {
     const known = this.parsed.get(document) ?? parseDocumentFields(document);
     this.parsed.set(document, known);
     return known;
@@ -73,10 +73,10 @@ export interface Platform {
   /** If set, the exchange has no candles before this time. */
   listedAt: number | undefined;
   /** Set to make a query fail, by its path and arguments. */
-  refuse: ((path: string, args: Fields) => string | undefined) | undefined;
+  refuse: ((path: string, args: ConvexObject) => string | undefined) | undefined;
   /** Paths of the queries received over HTTP. */
   readonly queries: string[];
-  rows(table: string): Fields[];
+  rows(table: string): ConvexObject[];
   close(): Promise<void>;
 }
 
@@ -87,9 +87,11 @@ export async function startPlatform({
 }: { readonly otherStore?: MemoryStore; readonly token?: string } = {}): Promise<Platform> {
   const store = new IndexedStore();
   const written = otherStore ?? store;
-  const inProcess: Store = {
-    query: async <T>(path: string, args: object) => encodeCleanJson(await written.call(path, args as Fields)) as T,
-    mutation: async <T>(path: string, args: object) => encodeCleanJson(await written.call(path, args as Fields)) as T,
+  const inProcess: BackendStore = {
+    query: async <T>(path: string, args: object) =>
+      encodeCleanJson(await written.call(path, args as ConvexObject)) as T,
+    mutation: async <T>(path: string, args: object) =>
+      encodeCleanJson(await written.call(path, args as ConvexObject)) as T,
   };
   const platform = {
     store,
@@ -99,7 +101,7 @@ export async function startPlatform({
     refuse: undefined as Platform["refuse"],
     queries: [] as string[],
   };
-  const exchange = new Exchange(() => []);
+  const exchange = new ExchangeDouble(() => []);
   // Returns fewer rows per response than the exchange does. The tests do not depend on the number, and finish sooner.
   const fetcher = (async (input: string | URL | Request) => {
     const url = new URL(input instanceof Request ? input.url : input);

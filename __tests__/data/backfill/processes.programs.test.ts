@@ -11,12 +11,12 @@ import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import { Exchange } from "../../../lab/doubles/exchange/app";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfillCommands } from "../../../scripts/data/backfill/command";
 import { createConvexQueryClient, QueryFailed, type ConvexQueryClient } from "../../../scripts/systems/convex/queries";
-import { convexMarketData } from "../../../scripts/data/backfill/convex-market-data";
-import type { PairResult } from "../../../scripts/data/backfill/journal";
+import { createConvexMarketData } from "../../../scripts/data/backfill/convex-market-data";
+import type { PairBackfillResult } from "../../../scripts/data/backfill/journal";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
 import { describeWithBun, Process, until } from "../../lab/convex/processes";
@@ -82,7 +82,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-backfill-"));
-    const answering = new Exchange(() => []);
+    const answering = new ExchangeDouble(() => []);
     exchange = createServer(
       (request, response) =>
         void answering
@@ -119,7 +119,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
       progress: silentProgress,
       folder: () => folder,
       access: async () => ({
-        data: convexMarketData(calls(convex.url), async () => convex.key()),
+        data: createConvexMarketData(calls(convex.url), async () => convex.key()),
         api: async () => createIngestionClient(api, TOKEN),
       }),
     });
@@ -138,7 +138,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
 
   test("for six crypto pairs, nothing passes before the backfill, and candles and funding pass after it", async () => {
     expect(failing(await gvfx("coverage"))).toHaveLength(7);
-    const { backfill, coverage } = await gvfx<{ backfill: PairResult[]; coverage: CoverageReport }>("backfill");
+    const { backfill, coverage } = await gvfx<{ backfill: PairBackfillResult[]; coverage: CoverageReport }>("backfill");
     expect(backfill.map(({ pair, outcome, calls }) => [pair, outcome, calls])).toEqual(
       env.markets.crypto.map((pair) => [pair, "covered", 1]),
     );
@@ -152,7 +152,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
 
   test("with a worker, all feeds of all nine pairs pass; without it, the five feeds without history fail again", async () => {
     worker = start("jobs/worker.ts", { BINGX_WS_ENABLED: "false" });
-    const { backfill } = await gvfx<{ backfill: PairResult[] }>("backfill --gold --fresh");
+    const { backfill } = await gvfx<{ backfill: PairBackfillResult[] }>("backfill --gold --fresh");
     expect(backfill.map(({ outcome }) => outcome)).toEqual(Array.from({ length: 9 }, () => "covered"));
     const report = await gvfx<CoverageReport>("coverage --gold --wait 3m");
     expect(failing(report)).toEqual([]);

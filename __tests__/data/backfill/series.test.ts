@@ -3,7 +3,7 @@ import { intervalMs } from "../../../scripts/data/backfill/interval";
 import {
   analyzeCandleSeries,
   formatTimeSpan,
-  MAX_GAPS,
+  MAX_LISTED_GAPS,
   analyzeTimeSeries,
 } from "../../../scripts/data/backfill/series";
 
@@ -41,7 +41,7 @@ describe("candles", () => {
           .sort((a, b) => a - b)
           .filter((index, at, all) => at === 0 || all[at - 1] !== index - 1).length;
         expect(series.gapCount).toBe(runs);
-        expect(series.gaps).toHaveLength(Math.min(runs, MAX_GAPS));
+        expect(series.gaps).toHaveLength(Math.min(runs, MAX_LISTED_GAPS));
         if (taken.length > 0) {
           const first = Math.min(...taken);
           expect(series.gaps[0].from).toBe(new Date(BEGIN + (first - 1) * MINUTE).toISOString());

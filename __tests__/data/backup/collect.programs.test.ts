@@ -7,9 +7,9 @@ import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "../../properties";
 import { BACKUP_PATHS, inventoryLineSchema, parseBackupManifest, RUN_FOLDER } from "../../../contracts/backup";
-import { unsafeKeyReason, selectVersionToBackUp } from "../../../runtime/backup/objects";
+import { findUnsafeKeyReason, selectVersionToBackUp } from "../../../runtime/backup/objects";
 import type { BackupSettings } from "../../../runtime/backup/run";
-import { parseVersionListing, type ListedVersion } from "../../../runtime/backup/s3";
+import { parseVersionListing, type ListedObjectVersion } from "../../../runtime/backup/s3";
 import { writeDumpResult, runStep, SECRETS, testSettings } from "./bundled-program";
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
@@ -266,7 +266,7 @@ const versionHistory = fc
   .map((steps) => {
     let modified = 0;
     return steps
-      .map(({ marker, gap }, i): ListedVersion => ({
+      .map(({ marker, gap }, i): ListedObjectVersion => ({
         key: "k",
         versionId: String(i),
         latest: i === steps.length - 1,
@@ -293,10 +293,10 @@ test("property: an object that existed at any moment since the dump began is in 
 
 test.each(["", "a//b", "/a", "a/", ".", "a/../b", `a/${"x".repeat(256)}`, "a\0b"])(
   "%j is not a valid file path",
-  (key) => expect(unsafeKeyReason(key)).toBeDefined(),
+  (key) => expect(findUnsafeKeyReason(key)).toBeDefined(),
 );
 test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is a valid file path", (key) =>
-  expect(unsafeKeyReason(key)).toBeUndefined(),
+  expect(findUnsafeKeyReason(key)).toBeUndefined(),
 );
 
 test("decodes a key according to the listing's encoding type", () => {

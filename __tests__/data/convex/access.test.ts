@@ -4,8 +4,8 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import { convexAccess, convexAddress } from "../../../scripts/systems/convex/access";
-import { adminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
+import { createConvexAccess, convexAddress } from "../../../scripts/systems/convex/access";
+import { openAdminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
 import { computeAdminKey, decryptAdminKey } from "../../../scripts/systems/convex/admin-key";
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { problem } from "../../command/problem";
@@ -36,13 +36,13 @@ test("a port that the lab does not publish is reported with a fix", () => {
 
 test("legacy's key comes from the variable, and its instance name from the key", async () => {
   const key = computeAdminKey("legacy-instance", secret);
-  const access = convexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: ` ${key}\n` }), "legacy");
+  const access = createConvexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: ` ${key}\n` }), "legacy");
   expect(await access.adminKey()).toBe(key);
   expect(await access.instanceName()).toBe("legacy-instance");
 });
 
 test("a variable that is not a valid key is refused without printing its value", async () => {
-  const access = convexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: "hunter2-and-more" }), "legacy");
+  const access = createConvexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: "hunter2-and-more" }), "legacy");
   await expect(access.adminKey()).rejects.toMatchObject({
     id: "no-admin-key",
     data: { variable: "LEGACY_CONVEX_ADMIN_KEY" },
@@ -55,7 +55,7 @@ test("without a variable or a command, the error names both options", async () =
     ...production,
     legacy: { ...production.legacy, commands: { ...production.legacy.commands, convexAdminKey: undefined } },
   };
-  const access = convexAccess(connect(env, {}), "legacy");
+  const access = createConvexAccess(connect(env, {}), "legacy");
   await expect(access.adminKey()).rejects.toThrow(/LEGACY_CONVEX_ADMIN_KEY .*legacy\.commands\.convexAdminKey/);
 });
 
@@ -93,7 +93,7 @@ describe("Vault", () => {
   afterEach(() => new Promise((done) => server.close(done)));
 
   const store = (token: string | undefined = TOKEN) =>
-    adminKeyStore(
+    openAdminKeyStore(
       connect(
         {
           ...production,

@@ -3,7 +3,7 @@ import fc from "../../properties";
 import { generateAdminKey as doublesKey, isAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
 import {
   computeAdminKey,
-  parseAdminKeyInstance,
+  parseAdminKeyInstanceName,
   decryptAdminKey,
   parseInstanceSecret,
 } from "../../../scripts/systems/convex/admin-key";
@@ -72,7 +72,7 @@ test.each([
   `|01${"ab".repeat(40)}`,
   `legacy|01${"ab".repeat(20)}`,
 ])("%p is not a well-formed key", (text) => {
-  expect(parseAdminKeyInstance(text)).toBeUndefined();
+  expect(parseAdminKeyInstanceName(text)).toBeUndefined();
   expect(decryptAdminKey(text, secret)).toBeUndefined();
 });
 

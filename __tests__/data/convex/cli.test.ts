@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { convexCli } from "../../../scripts/systems/convex/cli";
+import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import type { ConvexAccess } from "../../../scripts/systems/convex/access";
 
 const KEY = "legacy|01secretkey";
@@ -52,7 +52,7 @@ const VARIABLES = {
 };
 const cli = (script: string, signal?: AbortSignal) => {
   writeFileSync(join(folder, "convex", "script.js"), script);
-  return convexCli(access, {
+  return createConvexCli(access, {
     variables: VARIABLES,
     signal,
     onLine: (line) => lines.push(line),

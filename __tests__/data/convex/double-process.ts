@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
 import type { ConvexAccess } from "../../../scripts/systems/convex/access";
-import type { Side } from "../../../scripts/systems/sides";
+import type { CutoverSide } from "../../../scripts/systems/sides";
 import { waitUntil } from "../../wait";
 
 /** The Bun executable, which runs TypeScript and provides SQLite: GVFX_BUN, or bun on PATH. */
@@ -35,7 +35,7 @@ export class DoubleProcess {
     return `http://127.0.0.1:${this.port}`;
   }
 
-  access(side: Side): ConvexAccess {
+  access(side: CutoverSide): ConvexAccess {
     const key = computeAdminKey(this.instance, Buffer.from(this.secret, "hex"));
     return { side, address: this.address, adminKey: async () => key, instanceName: async () => this.instance };
   }

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { loginUserScript } from "../../../scripts/systems/convex/access";
+import { buildRunAsLoginUserScript } from "../../../scripts/systems/convex/access";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx it's "))));
@@ -17,7 +17,7 @@ const run = (script: string, variables: Record<string, string> = {}) =>
 
 test("the command runs in a checkout of any name, with empty standard input", () => {
   writeFileSync(join(folder, "key.sh"), 'cat; printf "%s\\n" "legacy|01 of $1"');
-  expect(run(loginUserScript(folder, "sh key.sh 'a b'"))).toBe("legacy|01 of a b\n");
+  expect(run(buildRunAsLoginUserScript(folder, "sh key.sh 'a b'"))).toBe("legacy|01 of a b\n");
 });
 
 test("under sudo, the command runs as the login user", () => {
@@ -26,7 +26,7 @@ test("under sudo, the command runs as the login user", () => {
   chmodSync(join(folder, "bin", "sudo"), 0o755);
   writeFileSync(join(folder, "bin", "id"), "#!/bin/sh\necho 0", { mode: 0o755 });
   expect(
-    run(loginUserScript(folder, "echo here"), {
+    run(buildRunAsLoginUserScript(folder, "echo here"), {
       PATH: `${join(folder, "bin")}:${process.env.PATH}`,
       SUDO_USER: "trader",
     }),
@@ -34,5 +34,5 @@ test("under sudo, the command runs as the login user", () => {
 });
 
 test("a missing checkout fails the command instead of running it elsewhere", () => {
-  expect(() => run(`${loginUserScript(join(folder, "gone"), "echo here")} 2>/dev/null`)).toThrow();
+  expect(() => run(`${buildRunAsLoginUserScript(join(folder, "gone"), "echo here")} 2>/dev/null`)).toThrow();
 });

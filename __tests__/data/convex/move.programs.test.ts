@@ -7,11 +7,11 @@ import { expectTranscript } from "../../command/transcript";
 import { Duration } from "../../../contracts/units";
 import { diffWithInstance, compareWithInstance } from "../../../scripts/data/convex/comparison";
 import { convexCommands } from "../../../scripts/data/convex/command";
-import { convexCli } from "../../../scripts/systems/convex/cli";
+import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { exportSnapshot } from "../../../scripts/data/convex/export";
 import { importSnapshotWithCli, importSnapshot } from "../../../scripts/systems/convex/import";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
-import { closeRunningRuns } from "../../../scripts/data/convex/runs";
+import { closeRunningIngestionRuns } from "../../../scripts/data/convex/runs";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
 import { openSnapshot } from "../../../scripts/data/snapshot/open";
@@ -31,7 +31,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
   const at = (double: DoubleProcess, side: "legacy" | "nomad", signal?: AbortSignal) =>
     new ConvexInstance(double.access(side), { signal });
   const cliOf = (double: DoubleProcess, side: "legacy" | "nomad") =>
-    convexCli(double.access(side), { variables: process.env });
+    createConvexCli(double.access(side), { variables: process.env });
   const whole = (diffs: readonly { added: number; removed: number; changed: number }[]) =>
     diffs.every(({ added, removed, changed }) => added + removed + changed === 0);
 
@@ -125,7 +125,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     await exportSnapshot(there, cliOf(legacy, "legacy"), file("running.zip"));
     const report = await validateSnapshot(file("running.zip"));
     await importSnapshot(at(nomad, "nomad"), report, { recordFolder: file("imports") });
-    expect(await closeRunningRuns(at(nomad, "nomad"))).toEqual({ closed: 1, withoutId: [] });
+    expect(await closeRunningIngestionRuns(at(nomad, "nomad"))).toEqual({ closed: 1, withoutId: [] });
     const snapshot = await openSnapshot(file("running.zip"));
     expect(await compareWithInstance(report, snapshot, at(nomad, "nomad"))).toMatchObject({
       closedRuns: 1,

@@ -1,4 +1,4 @@
-import { closeRunningRuns, isClosedRun } from "../../../scripts/data/convex/runs";
+import { closeRunningIngestionRuns, isRunClosedByImport } from "../../../scripts/data/convex/runs";
 import { ConvexFake } from "./convex-fake";
 
 let fake: ConvexFake;
@@ -30,7 +30,7 @@ test("only running runs are closed, with their counts and who closed them", asyn
     run("c", { finished_at: "t" }),
     run("d", { feed: "trades", coverage_pct: null }),
   ]);
-  expect(await closeRunningRuns(fake.instance())).toEqual({ closed: 2, withoutId: [] });
+  expect(await closeRunningIngestionRuns(fake.instance())).toEqual({ closed: 2, withoutId: [] });
   const [a, b, c, d] = fake.tables.get("ingestion_runs")!;
   expect(a).toMatchObject({
     status: "abandoned",
@@ -43,19 +43,19 @@ test("only running runs are closed, with their counts and who closed them", asyn
   expect(b).toMatchObject({ status: "succeeded", error_summary: null });
   expect(c).toMatchObject({ status: "running" });
   expect(d).toMatchObject({ status: "abandoned", coverage_pct: null });
-  expect(await closeRunningRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
+  expect(await closeRunningIngestionRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
 });
 
 test("a run without an id is reported, not skipped", async () => {
   fake.tables.set("ingestion_runs", [run("a", { id: undefined })]);
-  expect(await closeRunningRuns(fake.instance())).toEqual({ closed: 0, withoutId: ["k-a"] });
+  expect(await closeRunningIngestionRuns(fake.instance())).toEqual({ closed: 0, withoutId: ["k-a"] });
 });
 
 test("the app's functions are needed only when there is a run to close, and are then reported if missing", async () => {
   fake.deployed = false;
-  expect(await closeRunningRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
+  expect(await closeRunningIngestionRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
   fake.tables.set("ingestion_runs", [run("a")]);
-  await expect(closeRunningRuns(fake.instance())).rejects.toMatchObject({
+  await expect(closeRunningIngestionRuns(fake.instance())).rejects.toMatchObject({
     reason: "no-function",
     message: expect.stringContaining("ingestion_runs:complete"),
   });
@@ -73,9 +73,9 @@ test("a run closed by the import is distinguished from a run changed by another 
     missing_fields_count: null,
     parse_confidence: null,
   };
-  for (const status of ["failed", "abandoned"]) expect(isClosedRun(before, { ...closed, status })).toBe(true);
-  expect(isClosedRun(before, { ...closed, new_count: 4 })).toBe(false);
-  expect(isClosedRun(before, { ...closed, coverage_pct: 1.5 })).toBe(false);
-  expect(isClosedRun(before, { ...closed, error_summary: "timeout" })).toBe(false);
-  expect(isClosedRun({ ...before, status: "succeeded" }, closed)).toBe(false);
+  for (const status of ["failed", "abandoned"]) expect(isRunClosedByImport(before, { ...closed, status })).toBe(true);
+  expect(isRunClosedByImport(before, { ...closed, new_count: 4 })).toBe(false);
+  expect(isRunClosedByImport(before, { ...closed, coverage_pct: 1.5 })).toBe(false);
+  expect(isRunClosedByImport(before, { ...closed, error_summary: "timeout" })).toBe(false);
+  expect(isRunClosedByImport({ ...before, status: "succeeded" }, closed)).toBe(false);
 });

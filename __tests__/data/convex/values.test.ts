@@ -2,7 +2,7 @@ import { isArrayBuffer } from "node:util/types";
 import fc from "../../properties";
 import { toCanonicalText } from "../../../lab/doubles/convex/values/text";
 import { convexToJson, jsonToConvex } from "convex/values";
-import { differingFields, parseExportedDocument, isSameConvexValue } from "../../../scripts/systems/convex/values";
+import { listDifferingFields, parseExportedDocument, isSameConvexValue } from "../../../scripts/systems/convex/values";
 
 const { value } = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(
@@ -61,7 +61,7 @@ test.each<[string, Value, Value]>([
 test("NaN equals NaN, and a nested difference names its field", () => {
   expect(isSameConvexValue([NaN], [NaN])).toBe(true);
   expect(
-    differingFields(
+    listDifferingFields(
       parseExportedDocument('{"_id":"k","a":{"b":[1]},"c":2.0}'),
       parseExportedDocument('{"_id":"k","a":{"b":[1.0]},"c":2.0,"d":null}'),
     ),

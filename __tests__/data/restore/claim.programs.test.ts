@@ -1,5 +1,5 @@
 /** The claim that each restore command leaves. Consul's key is a double; the claims on it are real. */
-import { claimOrConfirm } from "../../../scripts/procedure/open-claims";
+import { takeClaimOrConfirmSkip } from "../../../scripts/procedure/open-claims";
 import type { Claim } from "../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 import { WITHOUT_GATEWAYS, WITHOUT_KILL_SWITCH } from "../../trading/observed";
@@ -17,7 +17,7 @@ const restore = async (...args: string[]) => (await nodes.gvfx("restore", ...arg
 
 async function setUp(...args: Parameters<typeof twoNodes>): Promise<void> {
   kv = new MemoryKv();
-  jest.mocked(claimOrConfirm).mockImplementation((_task, ...claim) => claimsIn(kv).take(...claim));
+  jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_task, ...claim) => claimsIn(kv).take(...claim));
   nodes = twoNodes(...args);
   nodes.put("gvfx-postgres/old");
   nodes.put("gvfx-objectstore/old");
@@ -93,11 +93,11 @@ test.each([
 
 test("without Consul, --confirm or --yes lets a restore run to its end", async () => {
   await setUp();
-  const actual = jest.requireActual<{ claimOrConfirm: typeof claimOrConfirm }>(
+  const actual = jest.requireActual<{ claimOrConfirm: typeof takeClaimOrConfirmSkip }>(
     "../../../scripts/procedure/open-claims",
   );
   jest
-    .mocked(claimOrConfirm)
+    .mocked(takeClaimOrConfirmSkip)
     .mockImplementation((task, ...claim) => actual.claimOrConfirm({ ...task, ask: undefined }, ...claim));
   expect([await restore(...IN_PLACE), await restore("--start"), await restore("--start", "--yes")]).toEqual([0, 1, 0]);
 });

@@ -5,7 +5,7 @@ import { postgresJob } from "../../../constructs/jobs/postgres";
 import { renderJob } from "../../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { Duration } from "../../../contracts/units";
-import { NomadDataJobs, pinnedNode } from "../../../scripts/data/restore/jobs";
+import { NomadDataJobControl, pinnedNode } from "../../../scripts/data/restore/jobs";
 import { problem } from "../../command/problem";
 import { environment } from "../../jobs/worked-example";
 import { ALLOCATION } from "../../systems/nomad-doubles";
@@ -37,7 +37,7 @@ let listed: object[];
 let deregistered: string[];
 let signalled: string[];
 let server: http.Server;
-let jobs: NomadDataJobs;
+let jobs: NomadDataJobControl;
 
 beforeEach(async () => {
   [allocations, job, registered, listed, deregistered, signalled] = [[[]], pinned("server-1"), [], [], [], []];
@@ -69,7 +69,7 @@ beforeEach(async () => {
     });
   });
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
-  jobs = new NomadDataJobs(
+  jobs = new NomadDataJobControl(
     {
       addresses: ["http://127.0.0.1:1", `http://127.0.0.1:${(server.address() as AddressInfo).port}`],
       namespace: "gvfx",

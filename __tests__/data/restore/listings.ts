@@ -1,5 +1,5 @@
 /** Doubles of what `restic snapshots --json` and the listing script print. Times are minutes after 2026-11-26T00:00Z. */
-import { parseListing, type BackupListing } from "../../../scripts/data/restore/points-listing";
+import { parseBackupListing, type BackupListing } from "../../../scripts/data/restore/points-listing";
 
 export const minute = (n: number): Date => new Date(Date.parse("2026-11-26T00:00:00Z") + n * 60_000);
 export const id = (digit: string): string => digit.repeat(64);
@@ -27,4 +27,4 @@ export const live = (stream: string, run: string, until: number): string =>
   `live ${stream} ${run} 16 ${JSON.stringify({ time: minute(until), lsn: "0/3000000" })}`;
 
 export const listing = (snapshots: readonly object[], ...lines: string[]): BackupListing =>
-  parseListing([...lines, "now 1795651200.5", `snapshots ${JSON.stringify(snapshots)}`], "server-2", "gvfx");
+  parseBackupListing([...lines, "now 1795651200.5", `snapshots ${JSON.stringify(snapshots)}`], "server-2", "gvfx");

@@ -5,9 +5,9 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, syml
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pollUntil } from "../../../scripts/command/poll";
-import { dumpSnapshotScript, restoreSnapshotScript } from "../../../scripts/data/restore/fetch";
-import type { Repository } from "../../../scripts/data/restore/repository";
-import { SECRETS_PREFIX } from "../../../scripts/data/restore/shell";
+import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch";
+import type { ResticRepository } from "../../../scripts/data/restore/repository";
+import { SECRETS_FOLDER_PREFIX } from "../../../scripts/data/restore/shell";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { resticMissing } from "../backup/restic-task";
 
@@ -21,7 +21,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   let folder: string;
   const at = (...path: string[]): string => join(folder, ...path);
   const locks = (): string => at("gvfx-backup/restic/locks");
-  const repository = (key = KEY): Repository => ({
+  const repository = (key = KEY): ResticRepository => ({
     image: "restic",
     key,
     place: { kind: "local", volumesRoot: folder },
@@ -56,7 +56,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
     const intercept = `case " $* " in *" restore "* | *" dump "*) [ -e ${at("reads")} ] || { ${beforeRead}; }; echo "$*" >>${at("reads")} ;; esac`;
     writeFileSync(at("programs/restic"), `#!/bin/sh\n${intercept}\nexec ${restic} "$@"\n`, { mode: 0o755 });
     const env = { PATH: `${at("programs")}:${process.env.PATH}`, DOCKER_DOUBLE: at("engine") };
-    writeFileSync(at("script.sh"), script.replace(SECRETS_PREFIX, at("secrets.")));
+    writeFileSync(at("script.sh"), script.replace(SECRETS_FOLDER_PREFIX, at("secrets.")));
     const [program, ...args] = [...prefix, "sh", at("script.sh")];
     const { status, stdout, stderr } = spawnSync(program, args, { env, timeout: 150_000 });
     return { status, stdout, stderr: String(stderr) };
@@ -66,21 +66,21 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   const unpack = (archive: Buffer): string => execFileSync("tar", ["-xOf", "-"], { input: archive, encoding: "utf8" });
 
   test("a restore on the same node waits for the lock", () => {
-    const result = runScript(restoreSnapshotScript(repository(), latest, at("restored")), lockBriefly());
+    const result = runScript(buildRestoreSnapshotScript(repository(), latest, at("restored")), lockBriefly());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(readFileSync(at("restored/file"), "utf8")).toBe(CONTENT);
     expect(readFileSync(at("reads"), "utf8")).not.toContain("--no-lock");
   });
 
   test("a restore on another node waits for the lock, and the archive holds nothing else", () => {
-    const result = runScript(dumpSnapshotScript(repository(), latest), lockBriefly());
+    const result = runScript(buildDumpSnapshotScript(repository(), latest), lockBriefly());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(unpack(result.stdout)).toBe(CONTENT);
     expect(readFileSync(at("reads"), "utf8")).not.toContain("--no-lock");
   });
 
   test("a lock that is never released is ignored, and stays in place", () => {
-    const result = runScript(dumpSnapshotScript(repository(), latest), lock());
+    const result = runScript(buildDumpSnapshotScript(repository(), latest), lock());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(unpack(result.stdout)).toBe(CONTENT);
     expect(readdirSync(locks())).toEqual(readdirSync(at("exclusive")));
@@ -90,7 +90,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
     test("it is read without a lock from the start", () => {
       const volume = at("gvfx-backup");
       const readOnly = ["unshare", "--mount", "sh", "-ec", 'mount -o bind,ro "$0" "$0"; exec "$@"', volume];
-      const result = runScript(dumpSnapshotScript(repository(), latest), ":", readOnly);
+      const result = runScript(buildDumpSnapshotScript(repository(), latest), ":", readOnly);
       expect(result).toMatchObject({ status: 0, stderr: "" });
       expect(unpack(result.stdout)).toBe(CONTENT);
       expect(readFileSync(at("reads"), "utf8")).toMatch(/^.* --no-lock dump .*\n$/);
@@ -98,15 +98,15 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   });
 
   test.each([
-    ["on the same node", () => restoreSnapshotScript(repository(), { id: "0123abcd" }, at("missing"))],
-    ["on another node", () => dumpSnapshotScript(repository(), { id: "0123abcd" })],
+    ["on the same node", () => buildRestoreSnapshotScript(repository(), { id: "0123abcd" }, at("missing"))],
+    ["on another node", () => buildDumpSnapshotScript(repository(), { id: "0123abcd" })],
   ])("any other error fails a restore %s, without a second attempt", (_where, script) => {
     expect(runScript(script())).toMatchObject({ status: 1, stderr: expect.stringContaining("0123abcd") });
     expect(readFileSync(at("reads"), "utf8").trim().split("\n")).toHaveLength(1);
   });
 
   test("a wrong key is reported", () => {
-    const result = runScript(dumpSnapshotScript(repository("another key"), latest));
+    const result = runScript(buildDumpSnapshotScript(repository("another key"), latest));
     expect(result).toMatchObject({ status: 1, stderr: expect.stringContaining("BACKUP_KEY") });
   });
 });

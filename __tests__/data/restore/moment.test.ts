@@ -1,4 +1,4 @@
-import { parseTimeOrAge, parseRecoveryTime, splitDestination } from "../../../scripts/data/restore/time-options";
+import { parseTimeOrAge, parseRecoveryTime, parseTargetNodeAndTime } from "../../../scripts/data/restore/time-options";
 import { problem } from "../../command/problem";
 
 const NOW = new Date("2026-11-26T12:00:00Z");
@@ -47,7 +47,7 @@ describe("--to", () => {
   });
 
   test("takes a node and a time in either order, and one of each at most", () => {
-    const split = (...values: string[]) => splitDestination(values, ["server-1", "2nd"]);
+    const split = (...values: string[]) => parseTargetNodeAndTime(values, ["server-1", "2nd"]);
     expect(split("2026-11-26T03:00Z", "2nd")).toEqual({ to: "2nd", toTime: "2026-11-26T03:00Z" });
     expect(split("server-1", "server-1")).toEqual({ to: "server-1" });
     expect(() => split("server-1", "2nd")).toThrow(problem("repeated-destination"));

@@ -1,6 +1,6 @@
 /** A restore plan, and a double of its operations. */
 import type { InventoryLine } from "../../../contracts/backup";
-import type { Fingerprint } from "../../../scripts/data/restore/fingerprint";
+import type { DatabaseFingerprint } from "../../../scripts/data/restore/fingerprint";
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
 import { planRestore } from "../../../scripts/data/restore/plan";
 import type { RestoreMode, RestorePlan } from "../../../scripts/data/restore/types";
@@ -8,7 +8,7 @@ import { facts, manifest, request } from "./facts";
 
 const SHA = "ab".repeat(32);
 export const INVENTORY: InventoryLine[] = [{ bucket: "convex-files", key: "instance/u-1", size: 5, sha256: SHA }];
-export const FINGERPRINT: Fingerprint = {
+export const FINGERPRINT: DatabaseFingerprint = {
   version: "17.6",
   systemIdentifier: "7712350902180618115",
   databases: ["gvfx", "postgres", "tv_goldviewfx"],

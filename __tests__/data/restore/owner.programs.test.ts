@@ -2,20 +2,20 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
-import { verifyDatabaseScript } from "../../../scripts/data/restore/database";
-import { loadObjectsScript } from "../../../scripts/data/restore/objects";
+import { buildVerifyDatabaseScript } from "../../../scripts/data/restore/database";
+import { buildLoadObjectsScript } from "../../../scripts/data/restore/objects";
 import {
-  cleanUpScript,
-  withLockCheck,
-  withRunId,
-  acquireLockScript,
-  parseOwner,
-  releaseLockScript,
+  buildRunCleanupScript,
+  prefixScriptWithLockCheck,
+  prefixScriptWithRunId,
+  buildAcquireLockScript,
+  parseLockOwner,
+  buildReleaseLockScript,
 } from "../../../scripts/data/restore/owner";
-import { dumpSnapshotScript, restoreSnapshotScript } from "../../../scripts/data/restore/fetch";
-import { listBackupsScript, manifestsScript } from "../../../scripts/data/restore/points-listing";
-import type { Repository } from "../../../scripts/data/restore/repository";
-import { RUN_LABEL_OPTION, buildNodeScript } from "../../../scripts/data/restore/shell";
+import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch";
+import { buildListBackupsScript, buildPrintManifestsScript } from "../../../scripts/data/restore/points-listing";
+import type { ResticRepository } from "../../../scripts/data/restore/repository";
+import { DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "../../../scripts/data/restore/shell";
 import { POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";
 
@@ -143,34 +143,34 @@ describe("scripts", () => {
     if (dead !== undefined) turnOf(dead);
     const runs = Array.from({ length: 12 }, () => run(dead));
     const answers = await Promise.all(
-      runs.map((each) => nodes.sh(acquireLockScript(each, "here 2026-11-26T12:00:00.000Z"))),
+      runs.map((each) => nodes.sh(buildAcquireLockScript(each, "here 2026-11-26T12:00:00.000Z"))),
     );
     const winners = runs.filter((_, index) => answers[index].lines.includes("mine"));
     expect(answers.map(({ status }) => status)).toEqual(runs.map(() => 0));
     expect([winners.length, turn()]).toEqual([1, [winners[0]?.id]]);
     for (const { lines } of answers.filter(({ lines }) => !lines.includes("mine")))
-      expect([winners[0].id, undefined, dead]).toContain(parseOwner(lines)?.run);
+      expect([winners[0].id, undefined, dead]).toContain(parseLockOwner(lines)?.run);
   });
 
   test("a run that was taken over does not release the other's mutex, and a folder that cannot be created is reported", async () => {
     const [first, second] = [run(), run()];
-    await nodes.sh(acquireLockScript(first, "here now"));
-    await nodes.sh(acquireLockScript({ ...second, takenOver: first.id }, "there later"));
-    expect((await nodes.sh(releaseLockScript(first))).status).toBe(0);
+    await nodes.sh(buildAcquireLockScript(first, "here now"));
+    await nodes.sh(buildAcquireLockScript({ ...second, takenOver: first.id }, "there later"));
+    expect((await nodes.sh(buildReleaseLockScript(first))).status).toBe(0);
     expect([turn(), readFileSync(nodes.at(OWNER, second.id), "utf8")]).toEqual([[second.id], "there later\n"]);
-    expect(await nodes.sh(withLockCheck(first, buildNodeScript("echo done")))).toMatchObject({
+    expect(await nodes.sh(prefixScriptWithLockCheck(first, buildNodeScript("echo done")))).toMatchObject({
       status: 1,
       lines: [],
       complaint: expect.stringContaining(first.id),
     });
-    expect(await nodes.sh(withLockCheck(second, buildNodeScript("echo done")))).toMatchObject({
+    expect(await nodes.sh(prefixScriptWithLockCheck(second, buildNodeScript("echo done")))).toMatchObject({
       status: 0,
       lines: ["done"],
     });
-    expect((await nodes.sh(releaseLockScript(second))).status).toBe(0);
+    expect((await nodes.sh(buildReleaseLockScript(second))).status).toBe(0);
     expect(existsSync(nodes.at(OWNER))).toBe(false);
     expect(
-      await nodes.sh(acquireLockScript({ ...first, owner: nodes.at("gvfx-postgres/old", OWNER) }, "here now")),
+      await nodes.sh(buildAcquireLockScript({ ...first, owner: nodes.at("gvfx-postgres/old", OWNER) }, "here now")),
     ).toMatchObject({ status: 1, complaint: expect.stringContaining(OWNER) });
   });
 
@@ -186,7 +186,7 @@ describe("scripts", () => {
         ["d", other],
       ])
         nodes.container(name, id);
-      expect((await nodes.sh(cleanUpScript([mine, taken]))).status).toBe(0);
+      expect((await nodes.sh(buildRunCleanupScript([mine, taken]))).status).toBe(0);
       expect([nodes.containers(), secrets.map((each) => existsSync(each))]).toEqual([["d"], [false, false, true]]);
     } finally {
       for (const each of secrets) rmSync(each, { recursive: true, force: true });
@@ -195,17 +195,21 @@ describe("scripts", () => {
 
   test("every container and every folder of secrets carries its run's id", async () => {
     const id = newId();
-    expect((await nodes.sh(withRunId({ id }, buildNodeScript('echo "$secrets"', { key: "k" })))).lines).toEqual([
-      expect.stringMatching(new RegExp(`^/dev/shm/gvfx-restore\\.${id}\\.`)),
-    ]);
-    const repository: Repository = { image: "restic", key: "k", place: { kind: "local", volumesRoot: "/srv/gvfx" } };
+    expect(
+      (await nodes.sh(prefixScriptWithRunId({ id }, buildNodeScript('echo "$secrets"', { key: "k" })))).lines,
+    ).toEqual([expect.stringMatching(new RegExp(`^/dev/shm/gvfx-restore\\.${id}\\.`))]);
+    const repository: ResticRepository = {
+      image: "restic",
+      key: "k",
+      place: { kind: "local", volumesRoot: "/srv/gvfx" },
+    };
     const scripts = [
-      listBackupsScript(repository, "/srv/gvfx"),
-      manifestsScript(repository, "/srv/gvfx", [POINT.id]),
-      dumpSnapshotScript(repository, POINT),
-      restoreSnapshotScript(repository, POINT, "/srv/gvfx/x"),
-      verifyDatabaseScript("postgres", "/v", "d"),
-      loadObjectsScript({
+      buildListBackupsScript(repository, "/srv/gvfx"),
+      buildPrintManifestsScript(repository, "/srv/gvfx", [POINT.id]),
+      buildDumpSnapshotScript(repository, POINT),
+      buildRestoreSnapshotScript(repository, POINT, "/srv/gvfx/x"),
+      buildVerifyDatabaseScript("postgres", "/v", "d"),
+      buildLoadObjectsScript({
         serverImage: "minio",
         clientImage: "mc",
         from: "/f",
@@ -218,6 +222,6 @@ describe("scripts", () => {
     ];
     const starts = scripts.map((text) => text.split("\n").filter((line) => line.includes("docker run ")));
     expect(starts.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 2]);
-    expect(starts.flat().filter((line) => !line.includes(RUN_LABEL_OPTION))).toEqual([]);
+    expect(starts.flat().filter((line) => !line.includes(DOCKER_RUN_LABEL_OPTION))).toEqual([]);
   });
 });

@@ -1,4 +1,4 @@
-import { choosePoint, type PointSelector } from "../../../scripts/data/restore/points";
+import { chooseRestorePoint, type RestorePointSelector } from "../../../scripts/data/restore/points";
 import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/ranges";
 import type { RestorePoint } from "../../../scripts/data/restore/types";
 import { problem } from "../../command/problem";
@@ -18,8 +18,8 @@ const CATALOG = listing(
   ],
   live("s2", "c", 275),
 );
-const choose = (selector: PointSelector, catalog: BackupCatalog = CATALOG): RestorePoint =>
-  choosePoint(catalog, selector, "gvfx data backups", "gvfx");
+const choose = (selector: RestorePointSelector, catalog: BackupCatalog = CATALOG): RestorePoint =>
+  chooseRestorePoint(catalog, selector, "gvfx data backups", "gvfx");
 
 /** Formats a restore point as, for example, "c+live@275": the base backup, the source of WAL, and the minute. */
 function describePoint({ id: [digit], replay }: RestorePoint): string {
@@ -43,7 +43,7 @@ test("the default is the live mark", () => {
   });
 });
 
-test.each<[PointSelector, string]>([
+test.each<[RestorePointSelector, string]>([
   [{ to: minute(100) }, "a+1@100"],
   [{ to: minute(121) }, "a+2@121"],
   [{ to: minute(150) }, "a+2@150"],
@@ -99,7 +99,7 @@ test("where two histories overlap, the later one is chosen, and --snapshot selec
   expect(describePoint(choose({ to: minute(45), snapshot: "aaaa" }, catalog))).toBe("a+live@45");
 });
 
-test.each<PointSelector>([
+test.each<RestorePointSelector>([
   { to: minute(5) },
   { to: minute(50) },
   { to: new Date(+minute(100) - 1) },

@@ -3,7 +3,7 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { runRestore, type RestoreResult } from "../../../scripts/data/restore/procedure";
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
 import { LEGACY_WRITERS_WARNING } from "../../../scripts/data/restore/plan";
-import { isRecoveryPointTooOld, restoreReport } from "../../../scripts/data/restore/report";
+import { isRecoveryPointTooOld, buildRestoreReport } from "../../../scripts/data/restore/report";
 import { formatReport } from "../../../scripts/data/restore/text";
 import type { RestoreMode } from "../../../scripts/data/restore/types";
 import { Duration } from "../../../contracts/units";
@@ -40,7 +40,7 @@ test("in place: the data is verified, then swapped between stop and start, and t
     ],
   });
   expect(world).toMatchObject({ data: "restored", running: true });
-  const report = restoreReport(
+  const report = buildRestoreReport(
     env,
     plan("in-place"),
     execution,
@@ -60,7 +60,7 @@ test("in place: the data is verified, then swapped between stop and start, and t
 
 test("a rehearsal is late when the backup is older than its interval allows", async () => {
   const execution = await run(new OperationsDouble(), "rehearse");
-  const at = (time: string) => restoreReport(env, plan("rehearse"), execution, new Date(time), new Date(time));
+  const at = (time: string) => buildRestoreReport(env, plan("rehearse"), execution, new Date(time), new Date(time));
   expect(isRecoveryPointTooOld(at("2026-11-26T03:16:30Z"))).toBe(false);
   expect(isRecoveryPointTooOld(at("2026-11-26T03:17:00Z"))).toBe(true);
   expect(formatReport(at("2026-11-26T03:17:00Z"), [])).toMatch(/16 min 30 s/);
@@ -68,7 +68,7 @@ test("a rehearsal is late when the backup is older than its interval allows", as
 
 test("a restore that ends with an error prints FAILED, and keeps the JSON verdict of earlier releases", async () => {
   const execution = await run(new OperationsDouble({}, "fetch"), "beside");
-  const report = restoreReport(env, plan("beside"), execution, new Date(), new Date());
+  const report = buildRestoreReport(env, plan("beside"), execution, new Date(), new Date());
   expect(report.verdict).toBe("broke off");
   expect(formatReport(report, [])).toMatch(/^FAILED: backup 01234567/);
 });

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import {
-  inventoryProblems,
-  manifestAlgorithm,
-  objectProblems,
+  findInventoryProblems,
+  parseManifestHashAlgorithm,
+  findRestoredObjectProblems,
   parseHashes,
-  parseInventory,
-  postgresProblems,
+  parseObjectInventory,
+  findPostgresFileProblems,
   type HashedFolder,
 } from "../../../scripts/data/restore/files";
 import {
@@ -15,7 +15,7 @@ import {
 } from "../../../scripts/data/restore/fingerprint";
 import { parseManifests } from "../../../scripts/data/restore/points-listing";
 import { parseNodeFacts } from "../../../scripts/data/restore/node-facts";
-import { envFile, buildNodeScript } from "../../../scripts/data/restore/shell";
+import { formatDockerEnvFile, buildNodeScript } from "../../../scripts/data/restore/shell";
 import { problem } from "../../command/problem";
 import { manifest } from "./facts";
 
@@ -52,18 +52,18 @@ describe("Postgres files", () => {
   const text = backupManifest();
 
   test("pass when they match the manifests, which list neither WAL nor files written later", () => {
-    expect(postgresProblems(text, found(), told(text))).toEqual([]);
+    expect(findPostgresFileProblems(text, found(), told(text))).toEqual([]);
     const more = [
       ...FILES,
       { path: "backup_manifest", content: text },
       { path: "pg_wal/000000010000000000000002", content: "wal" },
       { path: "postgresql.auto.conf", content: "x" },
     ];
-    expect(postgresProblems(text, found(more), told(text, more))).toEqual([]);
+    expect(findPostgresFileProblems(text, found(more), told(text, more))).toEqual([]);
   });
 
   const changed = (change: (files: typeof FILES) => typeof FILES): string =>
-    postgresProblems(text, found(change([...FILES])), told(text)).join("\n");
+    findPostgresFileProblems(text, found(change([...FILES])), told(text)).join("\n");
   test.each([
     [
       "a flipped byte",
@@ -79,19 +79,23 @@ describe("Postgres files", () => {
 
   test("a modified manifest, one without strong checksums and an invalid one are refused", () => {
     const tampered = text.replace(sha256("one"), sha256("two"));
-    expect(postgresProblems(tampered, found([{ path: "base/1/1", content: "two" }, FILES[1]]), told(text))).toEqual([
+    expect(
+      findPostgresFileProblems(tampered, found([{ path: "base/1/1", content: "two" }, FILES[1]]), told(text)),
+    ).toEqual([
       expect.stringMatching(new RegExp(`${sha256(tampered)}.*${sha256(text)}`)),
       expect.stringContaining("backup_manifest"),
     ]);
-    expect(manifestAlgorithm(text)).toBe("sha256");
-    expect(() => manifestAlgorithm(backupManifest(FILES, "CRC32C"))).toThrow(/crc32c.*--manifest-checksums=SHA256/);
-    expect(() => manifestAlgorithm("{}")).toThrow(problem("no-postgres-manifest"));
+    expect(parseManifestHashAlgorithm(text)).toBe("sha256");
+    expect(() => parseManifestHashAlgorithm(backupManifest(FILES, "CRC32C"))).toThrow(
+      /crc32c.*--manifest-checksums=SHA256/,
+    );
+    expect(() => parseManifestHashAlgorithm("{}")).toThrow(problem("no-postgres-manifest"));
   });
 
   test("a link does not count as a file", () => {
-    expect(postgresProblems(text, { ...found(), others: ["pg_tblspc/16384"] }, told(text)).join("\n")).toContain(
-      "pg_tblspc/16384",
-    );
+    expect(
+      findPostgresFileProblems(text, { ...found(), others: ["pg_tblspc/16384"] }, told(text)).join("\n"),
+    ).toContain("pg_tblspc/16384");
   });
 });
 
@@ -100,7 +104,7 @@ describe("objects", () => {
     { bucket: "convex-files", key: "i/u-1", size: 3, sha256: sha256("one") },
     { bucket: "convex-files", key: "i/u-2", size: 3, sha256: sha256("two"), deleted: true },
   ].map((line) => JSON.stringify(line));
-  const inventory = parseInventory(lines);
+  const inventory = parseObjectInventory(lines);
   const buckets = {
     "convex-files": {
       objects: 2,
@@ -116,9 +120,9 @@ describe("objects", () => {
   });
 
   test("pass when they match the inventory and the manifest", () => {
-    expect(inventoryProblems(inventory, buckets)).toEqual([]);
+    expect(findInventoryProblems(inventory, buckets)).toEqual([]);
     expect(
-      objectProblems(
+      findRestoredObjectProblems(
         inventory.lines,
         there([
           ["convex-files/i/u-1", "one"],
@@ -130,7 +134,7 @@ describe("objects", () => {
   });
 
   test("each difference is named", () => {
-    const problems = objectProblems(
+    const problems = findRestoredObjectProblems(
       inventory.lines,
       there([
         ["convex-files/i/u-1", "onf"],
@@ -143,13 +147,13 @@ describe("objects", () => {
       expect.stringContaining("objects/convex-files/x "),
       expect.stringContaining("objects/convex-files/i/u-2 "),
     ]);
-    expect(inventoryProblems(parseInventory(lines.slice(1)), buckets).join()).toMatch(
+    expect(findInventoryProblems(parseObjectInventory(lines.slice(1)), buckets).join()).toMatch(
       /\b1\b.*\b3\b.*convex-files.*\b2\b.*\b6\b/,
     );
-    expect(inventoryProblems(parseInventory([lines[0], lines[1].replace("u-2", "u-3")]), buckets)).toEqual([
+    expect(findInventoryProblems(parseObjectInventory([lines[0], lines[1].replace("u-2", "u-3")]), buckets)).toEqual([
       expect.stringContaining("convex-files"),
     ]);
-    expect(() => parseInventory([lines[0], '{"bucket":1}'])).toThrow(/objects\.jsonl line 2/);
+    expect(() => parseObjectInventory([lines[0], '{"bucket":1}'])).toThrow(/objects\.jsonl line 2/);
   });
 
   test("a row is matched to its object by key suffix, size and hash; a package by key alone", () => {
@@ -287,5 +291,5 @@ test("a node's output, the manifests of several points, and hashes are parsed", 
 
 test("no script contains a secret verbatim, and a value with a newline is refused", () => {
   expect(buildNodeScript("true", { key: "GVFX_END_OF_SECRET\nrm -rf /" })).not.toMatch(/rm -rf \/\n/);
-  expect(() => envFile({ MINIO_ROOT_PASSWORD: "a\nB=c" })).toThrow(/MINIO_ROOT_PASSWORD/);
+  expect(() => formatDockerEnvFile({ MINIO_ROOT_PASSWORD: "a\nB=c" })).toThrow(/MINIO_ROOT_PASSWORD/);
 });

@@ -1,4 +1,4 @@
-import { parseListing } from "../../../scripts/data/restore/points-listing";
+import { parseBackupListing } from "../../../scripts/data/restore/points-listing";
 import { formatRange, recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/ranges";
 import { problem } from "../../command/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
@@ -16,7 +16,7 @@ test("lists only the platform's backups, newest first, whatever their time zone"
 });
 
 test("output that is not a list is never treated as an empty repository", () => {
-  const parse = (...lines: string[]) => parseListing(lines, "server-2", "gvfx");
+  const parse = (...lines: string[]) => parseBackupListing(lines, "server-2", "gvfx");
   expect(parse("snapshots null").bases).toEqual([]);
   for (const lines of [[], ["snapshots Fatal: no"], ['snapshots [{"id":"xyz","time":"","hostname":""}]']])
     expect(() => parse(...lines)).toThrow(problem("no-snapshot-list"));

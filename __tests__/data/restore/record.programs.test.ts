@@ -1,6 +1,6 @@
 /** A verified folder is put in place using only its own record, because the node with the repository is lost. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { chooseRecord, parseRecord } from "../../../scripts/data/restore/record";
+import { findRestoreRecord, parseRestoreRecord } from "../../../scripts/data/restore/record";
 import type { RestoreRecord } from "../../../scripts/data/restore/types";
 import { manifest, POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";
@@ -73,16 +73,16 @@ test("a record reads back as written, and is selected by the id prefix that comm
   const record: RestoreRecord = { point: POINT, from: { kind: "s3" }, manifest: manifest() };
   const base64 = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64");
   expect(
-    parseRecord(
+    parseRestoreRecord(
       "01234567",
       `${base64({ id: POINT.id, time: POINT.time, from: { kind: "s3" } })} ${base64(manifest())}`,
     ),
   ).toEqual(record);
-  expect(parseRecord("01234567", undefined)).toBeUndefined();
-  expect(chooseRecord([record], "012345678")).toBe(record);
+  expect(parseRestoreRecord("01234567", undefined)).toBeUndefined();
+  expect(findRestoreRecord([record], "012345678")).toBe(record);
   expect([
-    chooseRecord([record], "0123456"),
-    chooseRecord([record], "ffffffff"),
-    chooseRecord([record], undefined),
+    findRestoreRecord([record], "0123456"),
+    findRestoreRecord([record], "ffffffff"),
+    findRestoreRecord([record], undefined),
   ]).toEqual([undefined, undefined, undefined]);
 });

@@ -22,10 +22,10 @@ import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
-import { archiveLiveStreamScript } from "../../../scripts/data/restore/fetch";
+import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch";
 import type { RestoreReport } from "../../../scripts/data/restore/report";
 import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
-import { parseReplayEnd, scanWalScript, type ReplayEnd } from "../../../scripts/data/restore/wal-replay";
+import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/wal-replay";
 import { parsed } from "../../command/parsed";
 import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
@@ -127,7 +127,7 @@ async function restore(...args: string[]): Promise<{ code: unknown; report: Rest
 }
 
 /** Scans a copy of the stream's WAL. @param damage gets the paths of its segments since the base backup, oldest first */
-function scan(to: Date, damage: (segments: string[]) => void = () => {}, until = mark): ReplayEnd {
+function scan(to: Date, damage: (segments: string[]) => void = () => {}, until = mark): WalReplayEnd {
   const [stream, pgdata] = [at("scan/stream"), at("scan/pgdata")];
   rmSync(at("scan"), { recursive: true, force: true });
   cpSync(live("wal"), join(stream, "wal"), { recursive: true });
@@ -138,7 +138,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
       .slice(-2)
       .map((name) => join(stream, "wal", name)),
   );
-  const lines = sh(scanWalScript("postgres", { stream, pgdata }, manifest.postgres, until, to));
+  const lines = sh(buildScanWalScript("postgres", { stream, pgdata }, manifest.postgres, until, to));
   return parseReplayEnd(lines, manifest.postgres, until, to);
 }
 
@@ -241,7 +241,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
       until: to,
       to,
     } as const;
-    expect(() => sh(archiveLiveStreamScript(at("server-2"), replay, at("copy-of-stream")))).toThrow(
+    expect(() => sh(buildArchiveLiveStreamScript(at("server-2"), replay, at("copy-of-stream")))).toThrow(
       /repeat the command/,
     );
   });

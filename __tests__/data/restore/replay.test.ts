@@ -1,18 +1,28 @@
-import { chooseVersions, overlayInventory } from "../../../scripts/data/restore/object-overlay";
+import { selectObjectVersions, applyVersionsToInventory } from "../../../scripts/data/restore/object-overlay";
 import { planRestore } from "../../../scripts/data/restore/plan";
-import { inPlaceCommand, type Replay, type RestorePlan } from "../../../scripts/data/restore/types";
-import { parseStreamMark, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
+import {
+  inPlaceRestoreCommandLine,
+  type BackupStreamReplay,
+  type RestorePlan,
+} from "../../../scripts/data/restore/types";
+import { parseStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
 import { facts, FOLDER, manifest, node, POINT, request } from "./facts";
 
 const TO = new Date("2026-11-26T04:00:00Z");
-const REPLAY: Replay = { stream: "s1", base: "run", source: { kind: "live", node: "server-2" }, until: TO, to: TO };
+const REPLAY: BackupStreamReplay = {
+  stream: "s1",
+  base: "run",
+  source: { kind: "live", node: "server-2" },
+  until: TO,
+  to: TO,
+};
 const { postgres } = manifest();
 
 describe("a stream", () => {
   const identity = { version: 1, id: "s1", systemIdentifier: postgres.systemIdentifier, timeline: 1, startLsn: "0/0" };
   const mark = { time: TO.toISOString(), lsn: "0/3000000" };
   const parse = (identityChanges: object, markChanges: object): unknown =>
-    parseStreamMark(
+    parseStreamPosition(
       {
         identity: JSON.stringify({ ...identity, ...identityChanges }),
         mark: JSON.stringify({ ...mark, ...markChanges }),
@@ -49,8 +59,8 @@ describe("mirrored objects", () => {
       files: [`${name}.json`, name].map((path) => ({ path, size: 1, hash: sha256 })),
     };
   };
-  const choose = (...versions: ReturnType<typeof version>[]): ReturnType<typeof chooseVersions> =>
-    chooseVersions(
+  const choose = (...versions: ReturnType<typeof version>[]): ReturnType<typeof selectObjectVersions> =>
+    selectObjectVersions(
       versions.flatMap(({ lines }) => lines),
       { files: versions.flatMap(({ files }) => files), others: [] },
       TO,
@@ -60,7 +70,7 @@ describe("mirrored objects", () => {
     const old = { bucket: "convex-files", size: 1, sha256: "0".repeat(64) };
     const chosen = choose(version(0, "b"), version(-1, "a"), version(1, "c"), version(1, "d", "i/later"));
     expect(
-      overlayInventory(
+      applyVersionsToInventory(
         [
           { ...old, key: "i/a" },
           { ...old, key: "i/b" },
@@ -86,7 +96,9 @@ test("a plan's folder and follow-up command carry the target time", () => {
   const asked = request({ point: { ...POINT, replay: REPLAY } });
   const { plan } = planRestore(facts(), asked) as { plan: RestorePlan };
   expect(plan.folder).toBe(`${FOLDER}-20261126T040000000Z`);
-  expect(inPlaceCommand("gvfx", "production", asked)).toContain("--snapshot 01234567 --to 2026-11-26T04:00:00.000Z");
+  expect(inPlaceRestoreCommandLine("gvfx", "production", asked)).toContain(
+    "--snapshot 01234567 --to 2026-11-26T04:00:00.000Z",
+  );
 });
 
 test("only a former data node that does not answer counts as lost", () => {

@@ -13,17 +13,17 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hashFilesScript, parseHashes, readFileScript } from "../../../scripts/data/restore/files";
-import { prepareFolderCommands } from "../../../scripts/data/restore/fetch";
+import { buildHashFilesScript, parseHashes, buildReadFileScript } from "../../../scripts/data/restore/files";
+import { buildPrepareFolderCommands } from "../../../scripts/data/restore/fetch";
 import { buildNodeScript } from "../../../scripts/data/restore/shell";
 import {
-  arrangePostgresScript,
-  discardScript,
-  markVerifiedScript,
-  removeRestoreFolderScript,
-  swapScript,
-  undoCheckScript,
-  undoScript,
+  buildMovePgdataScript,
+  buildDiscardOldDataScript,
+  buildMarkVerifiedScript,
+  buildRemoveRestoreFolderScript,
+  buildSwapVolumesScript,
+  buildUndoPrecheckScript,
+  buildUndoSwapScript,
 } from "../../../scripts/data/restore/swap";
 import { POINT } from "./facts";
 
@@ -71,20 +71,20 @@ test("files of any name are hashed; a name that programs write differently is re
   put("a/ two  spaces", "two");
   put("a/ünï", "");
   symlinkSync("/etc/passwd", join(root, "a/link"));
-  const { files, others } = parseHashes(sh(hashFilesScript(join(root, "a"))).lines);
+  const { files, others } = parseHashes(sh(buildHashFilesScript(join(root, "a"))).lines);
   expect(Object.fromEntries(files.map(({ path, size, hash }) => [path, `${size} ${hash.slice(0, 8)}`]))).toEqual({
     "one file": "3 7692c3ad",
     " two  spaces": "3 3fc4ccfe",
     ünï: "0 e3b0c442",
   });
   expect(others).toEqual(["link"]);
-  expect(sh(hashFilesScript(join(root, "nothing"))).lines).toEqual([]);
+  expect(sh(buildHashFilesScript(join(root, "nothing"))).lines).toEqual([]);
   put("b/odd\\name");
-  expect(sh(hashFilesScript(join(root, "b")))).toMatchObject({
+  expect(sh(buildHashFilesScript(join(root, "b")))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining("odd"),
   });
-  expect(sh(readFileScript(join(root, "nothing")))).toMatchObject({
+  expect(sh(buildReadFileScript(join(root, "nothing")))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining(join(root, "nothing")),
   });
@@ -93,14 +93,14 @@ test("files of any name are hashed; a name that programs write differently is re
 test("a folder that no restore created is never removed; an interrupted restore's folder is", () => {
   const folder = join(root, "gvfx-restore-1");
   put("gvfx-restore-1/mine");
-  expect(sh(buildNodeScript(prepareFolderCommands(folder)))).toMatchObject({
+  expect(sh(buildNodeScript(buildPrepareFolderCommands(folder)))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining(folder),
   });
-  expect(sh(removeRestoreFolderScript(folder)).status).toBe(1);
+  expect(sh(buildRemoveRestoreFolderScript(folder)).status).toBe(1);
   expect(existsSync(join(folder, "mine"))).toBe(true);
   put("gvfx-restore-1/gvfx-restore", "unfinished\n");
-  expect(sh(buildNodeScript(prepareFolderCommands(folder))).status).toBe(0);
+  expect(sh(buildNodeScript(buildPrepareFolderCommands(folder))).status).toBe(0);
   expect(readdirSync(folder).sort()).toEqual(["gvfx-restore", "raw", "volumes"]);
 });
 
@@ -114,8 +114,8 @@ describe("in place", () => {
     put("gvfx-restore-1/raw/alloc/data/manifest.json", "{}");
     put("gvfx-restore-1/volumes/gvfx-objectstore/new");
     const run = join(folder(), "raw/alloc/data");
-    expect(sh(arrangePostgresScript(folder(), run)).status).toBe(0);
-    expect(sh(markVerifiedScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
+    expect(sh(buildMovePgdataScript(folder(), run)).status).toBe(0);
+    expect(sh(buildMarkVerifiedScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
   });
 
   test("verified data is arranged in the jobs' layout, and its manifest and backup id are kept", () => {
@@ -132,7 +132,7 @@ describe("in place", () => {
     // As if killed between the two renames of the first volume.
     writeFileSync(join(folder(), "stamp"), "T1\n");
     sh(`mv gvfx-postgres gvfx-postgres.before-restore-T1`);
-    expect(sh(swapScript(root, folder(), "T2"))).toMatchObject({
+    expect(sh(buildSwapVolumesScript(root, folder(), "T2"))).toMatchObject({
       status: 0,
       lines: ["swapped gvfx-postgres", "swapped gvfx-objectstore"],
     });
@@ -142,7 +142,7 @@ describe("in place", () => {
       "gvfx-postgres",
       "gvfx-postgres.before-restore-T1",
     ]);
-    expect(sh(undoScript(root, "U1")).status).toBe(0);
+    expect(sh(buildUndoSwapScript(root, "U1")).status).toBe(0);
     expect(names()).toEqual([
       "gvfx-objectstore",
       "gvfx-objectstore.undone-U1",
@@ -153,14 +153,14 @@ describe("in place", () => {
   });
 
   test("an undo takes one restore's volumes, never the newest of each", () => {
-    sh(swapScript(root, folder(), "T1"));
+    sh(buildSwapVolumesScript(root, folder(), "T1"));
     // A second restore, of which one volume was discarded by hand.
     sh("mv gvfx-postgres gvfx-postgres.before-restore-T2; mkdir gvfx-postgres");
-    expect(sh(undoCheckScript(root))).toMatchObject({
+    expect(sh(buildUndoPrecheckScript(root))).toMatchObject({
       status: 1,
       complaint: expect.stringMatching(/T2.*gvfx-objectstore/),
     });
-    expect(sh(undoScript(root, "U1")).status).toBe(1);
+    expect(sh(buildUndoSwapScript(root, "U1")).status).toBe(1);
     expect(existsSync(join(root, "gvfx-objectstore/new"))).toBe(true);
   });
 
@@ -171,8 +171,8 @@ describe("in place", () => {
     sh(
       "rmdir gvfx-objectstore; mv gvfx-restore-1/volumes/gvfx-objectstore . ; mv gvfx-postgres gvfx-postgres.before-restore-T1",
     );
-    expect(sh(undoCheckScript(root))).toMatchObject({ status: 0, lines: ["undo T1"] });
-    expect(sh(undoScript(root, "U1"))).toMatchObject({ status: 0, complaint: "" });
+    expect(sh(buildUndoPrecheckScript(root))).toMatchObject({ status: 0, lines: ["undo T1"] });
+    expect(sh(buildUndoSwapScript(root, "U1"))).toMatchObject({ status: 0, complaint: "" });
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-postgres", "gvfx-restore-1"]);
     expect([
       readdirSync(join(root, "gvfx-objectstore")),
@@ -180,7 +180,7 @@ describe("in place", () => {
       readdirSync(join(folder(), "volumes/gvfx-objectstore")),
     ]).toEqual([[], ["old"], ["new"]]);
     // The folder that it was restored from is complete again.
-    expect(sh(swapScript(root, folder(), "T2"))).toMatchObject({
+    expect(sh(buildSwapVolumesScript(root, folder(), "T2"))).toMatchObject({
       status: 0,
       lines: ["swapped gvfx-postgres", "swapped gvfx-objectstore"],
     });
@@ -188,7 +188,7 @@ describe("in place", () => {
 
   test("a swap with missing volumes renames nothing, and a folder with missing volumes never counts as verified", () => {
     rmSync(join(folder(), "volumes/gvfx-objectstore"), { recursive: true });
-    expect(sh(swapScript(root, folder(), "T1"))).toMatchObject({
+    expect(sh(buildSwapVolumesScript(root, folder(), "T1"))).toMatchObject({
       status: 1,
       complaint: expect.stringMatching(/volumes\/gvfx-objectstore/),
     });
@@ -196,7 +196,7 @@ describe("in place", () => {
     expect(existsSync(join(folder(), "stamp"))).toBe(false);
     writeFileSync(join(folder(), "gvfx-restore"), "unfinished\n");
     expect(
-      sh(markVerifiedScript(folder(), join(folder(), "raw"), join(folder(), "read-back"), RESTORED)),
+      sh(buildMarkVerifiedScript(folder(), join(folder(), "raw"), join(folder(), "read-back"), RESTORED)),
     ).toMatchObject({
       status: 1,
       complaint: expect.stringMatching(/volumes.*\/gvfx-objectstore/),
@@ -207,21 +207,21 @@ describe("in place", () => {
   test("nothing is discarded while a swap is half done, and retained volumes survive the removal of the restored folder", () => {
     put("gvfx-postgres.before-restore-T0/old");
     writeFileSync(join(folder(), "stamp"), "T1\n");
-    expect(sh(discardScript(root))).toMatchObject({
+    expect(sh(buildDiscardOldDataScript(root))).toMatchObject({
       status: 1,
       complaint: expect.stringContaining(folder()),
     });
     expect(existsSync(folder())).toBe(true);
     rmSync(join(folder(), "stamp"));
-    expect(sh(discardScript(root, "beside")).status).toBe(0);
+    expect(sh(buildDiscardOldDataScript(root, "beside")).status).toBe(0);
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-postgres", "gvfx-postgres.before-restore-T0"]);
   });
 
   test("an interrupted undo resumes", () => {
-    sh(swapScript(root, folder(), "T1"));
+    sh(buildSwapVolumesScript(root, folder(), "T1"));
     writeFileSync(join(root, ".gvfx-restore-undo"), "U1 T1\n");
     sh("mv gvfx-postgres gvfx-postgres.undone-U1; mv gvfx-postgres.before-restore-T1 gvfx-postgres");
-    expect(sh(undoScript(root, "U2"))).toMatchObject({
+    expect(sh(buildUndoSwapScript(root, "U2"))).toMatchObject({
       status: 0,
       lines: [expect.stringContaining("gvfx-objectstore.before-restore-T1")],
     });
@@ -237,14 +237,14 @@ describe("in place", () => {
 
   test("an empty volume is not retained, and the only copy of the data is never discarded", () => {
     rmSync(join(root, "gvfx-postgres/old"));
-    sh(swapScript(root, folder(), "T1"));
+    sh(buildSwapVolumesScript(root, folder(), "T1"));
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-objectstore.before-restore-T1", "gvfx-postgres"]);
-    expect(sh(undoScript(root, "U1"))).toMatchObject({
+    expect(sh(buildUndoSwapScript(root, "U1"))).toMatchObject({
       status: 1,
       complaint: expect.stringMatching(/T1.*gvfx-postgres/),
     });
     sh("rm -rf gvfx-objectstore");
-    expect(sh(discardScript(root))).toMatchObject({
+    expect(sh(buildDiscardOldDataScript(root))).toMatchObject({
       status: 1,
       complaint: expect.stringContaining("gvfx-objectstore.before-restore-T1"),
     });
@@ -254,7 +254,7 @@ describe("in place", () => {
   test("discarding removes what restores left, and nothing else", () => {
     put("gvfx-restore-mine/photo");
     put("gvfx-postgres.before-restore-T0/old");
-    expect(sh(discardScript(root)).status).toBe(0);
+    expect(sh(buildDiscardOldDataScript(root)).status).toBe(0);
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-postgres", "gvfx-restore-mine"]);
   });
 });

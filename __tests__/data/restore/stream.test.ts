@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
-import { unpackCommand } from "../../../scripts/data/restore/fetch";
+import { buildUntarCommand } from "../../../scripts/data/restore/fetch";
 import { streamBetweenNodes } from "../../../scripts/systems/ssh-stream";
 
 const node = (name: string) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" });
@@ -39,7 +39,7 @@ test("a sender that fails after sending all its bytes fails the transfer, becaus
 describe("tar exits at the archive's end marker, while the sender is still running", () => {
   function transfer(afterwards: string) {
     writeFileSync(join(folder, "row"), "restored");
-    return stream(`tar -c -f - -C '${folder}' row; sleep 0.5; ${afterwards}`, unpackCommand(join(folder, "into")));
+    return stream(`tar -c -f - -C '${folder}' row; sleep 0.5; ${afterwards}`, buildUntarCommand(join(folder, "into")));
   }
 
   test("the transfer succeeds once the sender does", async () => {

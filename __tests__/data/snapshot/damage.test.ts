@@ -1,7 +1,7 @@
 /** Properties: any damage to a snapshot's bytes is found, and the place is named. */
 import { readFileSync, writeFileSync } from "node:fs";
 import fc from "../../properties";
-import { SnapshotError, type Problem, type SnapshotReport } from "../../../scripts/data/snapshot/types";
+import { SnapshotError, type SnapshotProblem, type SnapshotReport } from "../../../scripts/data/snapshot/types";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { linesIn, smallDataset, temporary, unzip, withLines, type Files } from "./zip-files";
 
@@ -17,7 +17,7 @@ beforeAll(async () => {
   path = temporary();
 });
 
-async function problemsOf(content: Uint8Array): Promise<readonly Problem[] | SnapshotReport> {
+async function problemsOf(content: Uint8Array): Promise<readonly SnapshotProblem[] | SnapshotReport> {
   writeFileSync(path, content);
   try {
     const report = await validateSnapshot(path);
@@ -62,7 +62,7 @@ test("any changed byte is detected and located, unless it does not affect the co
       damaged[at] ^= change;
       const found = await problemsOf(damaged);
       if (Array.isArray(found)) {
-        for (const { place, what, fix } of found as Problem[])
+        for (const { place, what, fix } of found as SnapshotProblem[])
           for (const text of [place, what, fix]) expect(text).toMatch(/\w/);
       } else {
         expect([...nobodyReads]).toContain(at);

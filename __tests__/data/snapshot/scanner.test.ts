@@ -1,6 +1,6 @@
 /** Compares the scanner with JSON.parse: it accepts valid JSON, except where Convex's export notation is stricter. */
 import fc from "../../properties";
-import { serializeFloat, serializeValue, type Value } from "../../../scripts/data/dataset/notation";
+import { serializeFloat, serializeValue, type DatasetValue } from "../../../scripts/data/dataset/notation";
 import { DocumentScanner } from "../../../scripts/data/snapshot/scanner";
 
 const scanner = new DocumentScanner();
@@ -18,7 +18,7 @@ const NOTATION = /^(?:\$|\\u[dD]|-0|-?\d{19}|-?[\d.]+(?:E|e\+|e\d{3}))/;
 /** Returns whether the text has no lone surrogate. */
 const wellFormed = (text: string): boolean => Buffer.from(text).toString() === text;
 
-const value: fc.Arbitrary<Value> = fc.letrec<{ value: Value }>((tie) => ({
+const value: fc.Arbitrary<DatasetValue> = fc.letrec<{ value: DatasetValue }>((tie) => ({
   value: fc.oneof(
     { depthSize: "small" },
     fc.constant(null),

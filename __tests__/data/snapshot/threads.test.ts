@@ -1,10 +1,10 @@
-import { MainThreadChecker, ThreadPoolChecker, type BlockChecker } from "../../../scripts/data/snapshot/checkers";
+import { MainThreadChecker, ThreadPoolChecker, type LineBlockChecker } from "../../../scripts/data/snapshot/checkers";
 import { MultisetDigest } from "../../../scripts/data/snapshot/digest";
 import { mergeFieldCounts } from "../../../scripts/data/snapshot/number-kinds";
 import { problem } from "../../command/problem";
 import { smallDataset, unzip } from "./zip-files";
 
-async function check(checkers: BlockChecker, blocks: readonly Buffer[]): Promise<unknown> {
+async function check(checkers: LineBlockChecker, blocks: readonly Buffer[]): Promise<unknown> {
   try {
     // Each block gets its own buffer, because the buffer is transferred to a thread.
     const results = await Promise.all(

@@ -10,8 +10,8 @@ import {
   formatDiffComment,
   formatDiffText,
   diffExitCode,
-  type Diff,
-  type StackOutcome,
+  type EnvironmentDiff,
+  type StackPlanOutcome,
 } from "../../../scripts/deploy/diff/report";
 import { STACK_IDS } from "../../../synth";
 import { pinned } from "../../jobs/worked-example";
@@ -40,9 +40,9 @@ function stacksAfter({ edit = (input) => input, images = (lock) => lock, plant }
   return JSON.parse(planted) as Stacks;
 }
 
-function diffOf(change: Change): Diff {
+function diffOf(change: Change): EnvironmentDiff {
   const after = stacksAfter(change);
-  const stacks = STACK_IDS.map((stack): StackOutcome => {
+  const stacks = STACK_IDS.map((stack): StackPlanOutcome => {
     const plan = planDouble(before[stack], after[stack]);
     return {
       outcome: "planned",

@@ -1,14 +1,24 @@
 /** For any diff, the comment is well-formed Markdown within GitHub's size limit. */
-import { commentMarker, formatDiffComment, type Diff, type StackOutcome } from "../../../scripts/deploy/diff/report";
+import {
+  pullRequestCommentMarker,
+  formatDiffComment,
+  type EnvironmentDiff,
+  type StackPlanOutcome,
+} from "../../../scripts/deploy/diff/report";
 import fc from "../../properties";
 
 const MOST = 65_536;
 const length = (text: string): number => [...text].length;
-const failed = (stack: string, problem: string): StackOutcome => ({ outcome: "failed", stack, problem, refused: [] });
+const failed = (stack: string, problem: string): StackPlanOutcome => ({
+  outcome: "failed",
+  stack,
+  problem,
+  refused: [],
+});
 const planned = (
   stack: string,
   changes: readonly { readonly what?: string; readonly words?: readonly string[]; readonly danger?: string }[],
-): StackOutcome => ({
+): StackPlanOutcome => ({
   outcome: "planned",
   stack,
   changes: changes.map(({ what = "job x", words = [], danger }) => ({
@@ -21,7 +31,7 @@ const planned = (
   })),
   outputs: [],
 });
-const comment = (...stacks: StackOutcome[]): string =>
+const comment = (...stacks: StackPlanOutcome[]): string =>
   formatDiffComment({ environment: "test", stacks, guardrails: { held: 1 } });
 
 /** Returns the lines outside code fences. Throws if a fence is not closed. */
@@ -120,13 +130,17 @@ const outcome = fc.oneof(
 test("every diff gives a well-formed comment within GitHub's limit", () => {
   fc.assert(
     fc.property(fc.array(outcome, { maxLength: 4 }), fc.option(nasty, { nil: undefined }), (stacks, broken) => {
-      const diff: Diff = { environment: "test", stacks, guardrails: broken === undefined ? { held: 1 } : { broken } };
+      const diff: EnvironmentDiff = {
+        environment: "test",
+        stacks,
+        guardrails: broken === undefined ? { held: 1 } : { broken },
+      };
       const text = formatDiffComment(diff);
       expect(length(text)).toBeLessThanOrEqual(MOST);
       // No lone surrogate, which truncation could leave.
       expect(text).not.toMatch(/\p{Cs}/u);
       const outside = outsideFences(text);
-      expect(outside[0]).toBe(commentMarker("test"));
+      expect(outside[0]).toBe(pullRequestCommentMarker("test"));
       // No further HTML comment, no line injected by the text above the last one, and no table row missing.
       for (const line of outside.slice(1, -2))
         expect(line).toMatch(/^($|## |### |> |>$|\| |\|---\|---\|$|- | {2}- |… and \d+ )/);

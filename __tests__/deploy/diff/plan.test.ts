@@ -1,6 +1,11 @@
 /** How plans are described: real Terraform plans, and constructed ones that would need a provider. */
 import { planAndDescribeStack } from "../../../scripts/deploy/diff/planner";
-import { formatDiffComment, formatDiffText, diffExitCode, type Diff } from "../../../scripts/deploy/diff/report";
+import {
+  formatDiffComment,
+  formatDiffText,
+  diffExitCode,
+  type EnvironmentDiff,
+} from "../../../scripts/deploy/diff/report";
 import type { StackId } from "../../../scripts/systems/terraform/terraform";
 import { expectTranscript } from "../../command/transcript";
 import { planOf, PLANS } from "./terraform-plans";
@@ -8,7 +13,7 @@ import { planOf, PLANS } from "./terraform-plans";
 /** Plans, each with a name that serves as its stack id. */
 type Plans = readonly (readonly [string, unknown])[];
 
-const diffOf = async (plans: Plans): Promise<Diff> => ({
+const diffOf = async (plans: Plans): Promise<EnvironmentDiff> => ({
   environment: "test",
   stacks: await Promise.all(
     plans.map(([stack, plan]) =>

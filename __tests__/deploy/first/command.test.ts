@@ -9,7 +9,7 @@ import { readImageLock } from "../../../environments/files";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { deployCommand, type DeployDependencies } from "../../../scripts/deploy/command";
-import { tagToPin } from "../../../scripts/deploy/first/pin-images";
+import { selectImageTagToPin } from "../../../scripts/deploy/first/pin-images";
 import type { Connection } from "../../../scripts/systems/connection";
 import type { SecretStore, StoredSecret } from "../../../scripts/systems/secret-store";
 import type { Terraform } from "../../../scripts/systems/terraform/terraform";
@@ -185,7 +185,7 @@ test("an existing pin stays", async () => {
   writeFileSync(LOCK, JSON.stringify({ ...UNPINNED_IMAGES, postgres }));
   await deploy();
   expect(readImageLock(LOCK)).toMatchObject({ postgres, haproxy: { digest: DIGEST, source: "lts" } });
-  expect(tagToPin("convex", UNPINNED_IMAGES)).toMatch(/^[0-9a-f]{40}$/);
+  expect(selectImageTagToPin("convex", UNPINNED_IMAGES)).toMatch(/^[0-9a-f]{40}$/);
 });
 
 test.each([

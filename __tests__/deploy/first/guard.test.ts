@@ -5,14 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { OBJECTSTORE_VOLUME_GUARD, POSTGRES_VOLUME_GUARD } from "../../../constructs/jobs/first-boot";
 import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../contracts/volumes";
-import { permitFirstBoot } from "../../../scripts/deploy/first/volumes";
+import { permitVolumeInitialization } from "../../../scripts/deploy/first/volumes";
 import { environment } from "../../jobs/worked-example";
 import { DataNodeDouble } from "./data-node";
 
 let node: DataNodeDouble;
 beforeEach(async () => {
   node = new DataNodeDouble(mkdtempSync(join(tmpdir(), "gvfx-guard-")));
-  await permitFirstBoot(node.hosts(environment), node);
+  await permitVolumeInitialization(node.hosts(environment), node);
 });
 afterEach(() => rmSync(node.root, { recursive: true }));
 
@@ -26,7 +26,9 @@ function runGuards(): (number | null)[] {
 test("a first boot resumes after the jobs have refused their expired permits", async () => {
   for (const job of STATEFUL_JOBS) writeFileSync(join(node.root, job, FIRST_BOOT_PERMIT), "1\n");
   expect(runGuards()).toEqual([78, 78]);
-  await expect(permitFirstBoot(node.hosts(environment), node)).resolves.toContain("will be initialized once");
+  await expect(permitVolumeInitialization(node.hosts(environment), node)).resolves.toContain(
+    "will be initialized once",
+  );
 });
 
 test("no permit stays on a volume with data", () => {

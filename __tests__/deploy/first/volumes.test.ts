@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../../contracts/kv";
 import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../contracts/volumes";
-import { permitFirstBoot } from "../../../scripts/deploy/first/volumes";
+import { permitVolumeInitialization } from "../../../scripts/deploy/first/volumes";
 import { environment } from "../../jobs/worked-example";
 import { DataNodeDouble } from "./data-node";
 
@@ -12,7 +12,7 @@ beforeEach(() => {
   node = new DataNodeDouble(mkdtempSync(join(tmpdir(), "gvfx it's volumes ")));
 });
 afterEach(() => rmSync(node.root, { recursive: true }));
-const permit = () => permitFirstBoot(node.hosts(environment), node);
+const permit = () => permitVolumeInitialization(node.hosts(environment), node);
 
 test("empty volumes of a new environment get a permit, and volumes with data get none", async () => {
   await permit();
@@ -64,7 +64,7 @@ test.each<[string, () => unknown]>([
   ],
 ])("a resumed first deploy still refuses %s", async (_, arrange) => {
   await arrange();
-  await expect(permitFirstBoot(node.hosts(environment), node, { resumed: true })).rejects.toMatchObject({
+  await expect(permitVolumeInitialization(node.hosts(environment), node, { resumed: true })).rejects.toMatchObject({
     id: "volume-lost",
   });
 });

@@ -3,7 +3,7 @@
  * each.
  */
 import { backendSchema } from "../../../environments/schema/operations";
-import { hostTokenVariable, terraformToken } from "../../../scripts/systems/terraform/token";
+import { hcpTokenVariableName, buildHcpTokenVariables } from "../../../scripts/systems/terraform/token";
 
 const problemOf = (hostname: string) =>
   backendSchema.safeParse({ kind: "hcp", hostname, organization: "example-org", project: "p", workspacePrefix: "gvfx" })
@@ -29,8 +29,8 @@ test.each([
 );
 
 test("encodes a host's dots and dashes in its token variable", () => {
-  expect(hostTokenVariable("tfe.my-org.example.com")).toBe("TF_TOKEN_tfe_my__org_example_com");
-  const given = (variables: Record<string, string>) => terraformToken("a.b", variables);
+  expect(hcpTokenVariableName("tfe.my-org.example.com")).toBe("TF_TOKEN_tfe_my__org_example_com");
+  const given = (variables: Record<string, string>) => buildHcpTokenVariables("a.b", variables);
   expect([
     given({ TF_TOKEN_a_b: "own", TFE_TOKEN: "any" }),
     given({ TF_TOKEN_a_b: "", TFE_TOKEN: "any" }),

@@ -6,7 +6,7 @@ import type { ImageLock } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
 import { imagesCommand, type ImagesDependencies } from "../../../scripts/deploy/images/command";
 import { parseImageLocation } from "../../../scripts/deploy/images/reference";
-import { revisionTag } from "../../../scripts/deploy/images/revision";
+import { deriveImageTagFromCommit } from "../../../scripts/deploy/images/revision";
 import { parsed } from "../../command/parsed";
 import { problem } from "../../command/problem";
 import { expectTranscript, type Said } from "../../command/transcript";
@@ -263,17 +263,19 @@ describe("the tag is the commit", () => {
   const now = new Date("2026-03-04T05:06:07Z");
 
   test("for a clean checkout", () =>
-    expect(revisionTag("/app", { allowDirty: false, now, ask: ask(COMMIT) })).toBe(COMMIT));
+    expect(deriveImageTagFromCommit("/app", { allowDirty: false, now, ask: ask(COMMIT) })).toBe(COMMIT));
   test("a checkout with changes is refused, and the first change is named", () =>
-    expect(() => revisionTag("/app", { allowDirty: false, now, ask: ask(COMMIT, " M a.ts\n?? b.ts") })).toThrow(
-      problem("uncommitted", { changes: [" M a.ts", "?? b.ts"] }),
-    ));
+    expect(() =>
+      deriveImageTagFromCommit("/app", { allowDirty: false, now, ask: ask(COMMIT, " M a.ts\n?? b.ts") }),
+    ).toThrow(problem("uncommitted", { changes: [" M a.ts", "?? b.ts"] })));
   test("an allowed dirty checkout gets a distinct tag", () =>
-    expect(revisionTag("/app", { allowDirty: true, now, ask: ask(COMMIT, " M a.ts") })).toBe(
+    expect(deriveImageTagFromCommit("/app", { allowDirty: true, now, ask: ask(COMMIT, " M a.ts") })).toBe(
       `${COMMIT}-dirty-20260304050607`,
     ));
   test("a folder without a commit is refused", () =>
-    expect(() => revisionTag("/app", { allowDirty: true, now, ask: ask(undefined) })).toThrow(problem("no-checkout")));
+    expect(() => deriveImageTagFromCommit("/app", { allowDirty: true, now, ask: ask(undefined) })).toThrow(
+      problem("no-checkout"),
+    ));
 });
 
 test.each([

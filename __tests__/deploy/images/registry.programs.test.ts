@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RegistryClient } from "../../../scripts/systems/registry";
 import { imagesCommand } from "../../../scripts/deploy/images/command";
-import { Engine } from "../../../scripts/systems/docker";
+import { DockerClient } from "../../../scripts/systems/docker";
 import type { ImageLock } from "../../../contracts/images";
 import { problem } from "../../command/problem";
 import { environment } from "../../jobs/worked-example";
@@ -15,7 +15,7 @@ const NAME = `gvfx-images-test-${process.pid}`;
 const BUILT = "tv-goldviewfx-backend";
 
 describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
-  const engine = new Engine();
+  const engine = new DockerClient();
   let folder: string;
   let host: string;
 

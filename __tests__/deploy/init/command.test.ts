@@ -8,7 +8,7 @@ import { readEnvironmentFile } from "../../../environments/from-file";
 import type { Environment } from "../../../environments/schema";
 import { initCommand, type InitDependencies } from "../../../scripts/deploy/init/command";
 import { QUESTIONS } from "../../../scripts/deploy/init/questions";
-import { fingerprint, SshFailure } from "../../../scripts/systems/ssh";
+import { hostKeyFingerprint, SshFailure } from "../../../scripts/systems/ssh";
 import { synthesize } from "../../../synth";
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
@@ -155,7 +155,8 @@ test("there are at most ten questions, and a terminal can answer them in place o
 });
 
 describe("host keys", () => {
-  const shown = (): string[] => machines.map(({ name, keyTypes }) => fingerprint(hostKey(keyTypes.at(-1)!, name)));
+  const shown = (): string[] =>
+    machines.map(({ name, keyTypes }) => hostKeyFingerprint(hostKey(keyTypes.at(-1)!, name)));
 
   test("without confirmation there is no login", async () => {
     await expectRefused("host keys that are not confirmed", MACHINES);

@@ -8,11 +8,11 @@ import { production as example } from "../../../environments/example";
 import { labWithEgress } from "../../../environments/lab";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { withDefaults } from "../../../environments/with-defaults";
-import { applyOverrides, parseOverride, type Override } from "../../../scripts/deploy/init/overrides";
-import { Interview } from "../../../scripts/deploy/init/questions";
-import { download, readChecksum } from "../../../scripts/deploy/init/releases";
+import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "../../../scripts/deploy/init/overrides";
+import { InitQuestionnaire } from "../../../scripts/deploy/init/questions";
+import { downloadText, readChecksum } from "../../../scripts/deploy/init/releases";
 import { renderEnvironmentSource } from "../../../scripts/deploy/init/source";
-import { readTailnet, tailscaleCli } from "../../../scripts/deploy/init/tailnet";
+import { readTailnet, createTailscaleCli } from "../../../scripts/deploy/init/tailnet";
 import { CHECKSUM, write } from "./machines";
 
 describe("--set", () => {
@@ -20,7 +20,7 @@ describe("--set", () => {
   const set = (...texts: string[]): EnvironmentFile =>
     applyOverrides(
       base,
-      texts.reduce<Override[]>((earlier, text) => parseOverride(text, earlier), []),
+      texts.reduce<EnvironmentFieldOverride[]>((earlier, text) => parseOverride(text, earlier), []),
     );
 
   test("takes JSON or text, in groups and lists", () => {
@@ -69,7 +69,7 @@ test.each([
 });
 
 test("without a terminal, all missing answers are named at once", () => {
-  const interview = new Interview({ witness: "three" }, undefined);
+  const interview = new InitQuestionnaire({ witness: "three" }, undefined);
   expect(() => interview.requireAnswerable(["nodes", "witness", "legacy"])).toThrow(/--nodes [^]*--legacy /);
 });
 
@@ -83,7 +83,9 @@ test("Tailscale's CLI is found outside PATH, and reports a headscale server and 
     `#!/bin/sh\nif [ "$1" = status ]; then echo '${JSON.stringify(status)}'; else echo '{"ControlURL":"https://headscale.gold.test/"}'; fi\n`,
   );
   try {
-    expect(await readTailnet(tailscaleCli({}, [join(folder, "absent"), join(folder, "Tailscale")]))).toMatchObject({
+    expect(
+      await readTailnet(createTailscaleCli({}, [join(folder, "absent"), join(folder, "Tailscale")])),
+    ).toMatchObject({
       controlServer: "https://headscale.gold.test",
       login: "operator@",
       devices: [{ name: "mac", address: "100.80.0.4", self: true }],
@@ -107,7 +109,7 @@ test("follows a mirror's redirects, up to a limit", async () => {
   await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
   const read = (folder: string): Promise<string> =>
     readChecksum(
-      download,
+      downloadText,
       "nomad",
       "1.0.0",
       `http://127.0.0.1:${(server.address() as AddressInfo).port}/${folder}/nomad_1.0.0_linux_amd64.zip`,

@@ -3,7 +3,7 @@ import { JOBS, jobsOf } from "../../../contracts/services";
 import { tailnetPolicy, hasTailnet } from "../../../constructs/tailnet/policy";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
-import { stackModels } from "../../../scripts/deploy/preview/model/stacks";
+import { buildStackModels } from "../../../scripts/deploy/preview/model/stacks";
 import type { SynthesizedStack } from "../../../scripts/systems/terraform/manifest";
 import { STACK_IDS } from "../../../synth";
 import { LONG_NAMES, modelOf } from "./platform";
@@ -64,7 +64,7 @@ describe("stacks", () => {
         terraform: { output: { "cross-stack-output-thing": { value: "${thing.made.id}", sensitive: true } } },
       },
     };
-    const [, , third] = stackModels(stacks);
+    const [, , third] = buildStackModels(stacks);
     expect(third).toEqual({
       id: "third",
       after: ["second"],

@@ -1,12 +1,12 @@
 import { production } from "../../../environments/example";
 import { html } from "../../../scripts/deploy/preview/page/html";
-import { previewPage } from "../../../scripts/deploy/preview/page";
+import { renderPreviewPage } from "../../../scripts/deploy/preview/page";
 import { modelOf, TAILNET } from "./platform";
 
 // Some tests synthesize all four stacks again, beside other suites on few cores.
 
 const model = modelOf(production);
-const page = previewPage(model);
+const page = renderPreviewPage(model);
 const escaped = (text: string) => html`${text}`.toString();
 
 test("is one well-formed page: every element that is opened is closed in order", () => {
@@ -50,14 +50,14 @@ test("a section for each link", () => {
 
 test("text from an environment file is escaped", () => {
   const planted = `"><script>alert('x')</script><b title='&`;
-  const hostile = previewPage(modelOf({ ...production, tailnet: { ...TAILNET, name: planted } }));
+  const hostile = renderPreviewPage(modelOf({ ...production, tailnet: { ...TAILNET, name: planted } }));
   expect(hostile).not.toContain("<script");
   expect(hostile).toContain("&quot;&gt;&lt;script&gt;alert(&#39;x&#39;)&lt;/script&gt;&lt;b title=&#39;&amp;");
 });
 
 test("text from the model is escaped in tables, attributes and the diagram", () => {
   const planted = "<script>1</script>\"'";
-  const hostile = previewPage({
+  const hostile = renderPreviewPage({
     ...model,
     environment: planted,
     nodes: model.nodes.map((node) => ({ ...node, machine: planted })),
@@ -71,6 +71,6 @@ test("text from the model is escaped in tables, attributes and the diagram", () 
 });
 
 test("is the same for the same model, on any machine and any day", () => {
-  expect(previewPage(modelOf(production))).toBe(page);
+  expect(renderPreviewPage(modelOf(production))).toBe(page);
   expect(page).not.toContain(process.cwd());
 });

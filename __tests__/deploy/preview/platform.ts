@@ -7,7 +7,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import type { EnvironmentInput } from "../../../environments/schema";
 import lockFile from "../../../images.lock.json";
-import { platformModel, type PlatformModel } from "../../../scripts/deploy/preview/model";
+import { buildPlatformModel, type PlatformModel } from "../../../scripts/deploy/preview/model";
 import { readSynthesizedStacks } from "../../../scripts/systems/terraform/manifest";
 import { synthesize } from "../../../synth";
 
@@ -16,7 +16,7 @@ export function modelOf(input: EnvironmentInput): PlatformModel {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-preview-"));
   try {
     synthesize(environment, outdir);
-    return platformModel(environment, parseImageLock(lockFile), readSynthesizedStacks(outdir));
+    return buildPlatformModel(environment, parseImageLock(lockFile), readSynthesizedStacks(outdir));
   } finally {
     rmSync(outdir, { recursive: true });
   }

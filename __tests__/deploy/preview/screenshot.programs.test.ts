@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { production } from "../../../environments/example";
-import { previewPage } from "../../../scripts/deploy/preview/page";
+import { renderPreviewPage } from "../../../scripts/deploy/preview/page";
 import { colocated } from "../../environments/colocated";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../scripts/build/screenshot/chromium";
 import { LONG_NAMES, modelOf } from "./platform";
@@ -31,7 +31,7 @@ there(
 
     beforeAll(async () => {
       mkdirSync(FOLDER, { recursive: true });
-      shown = previewPage(modelOf(production));
+      shown = renderPreviewPage(modelOf(production));
       browser = await launchChromium();
     });
 
@@ -73,13 +73,13 @@ there(
     });
 
     test.each(WIDTHS)("%i pixels, with the longest allowed names: no layout defects", async (width) => {
-      const page = await opened(previewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
+      const page = await opened(renderPreviewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
       expect(await faults(page)).toEqual([]);
       await page.close();
     });
 
     test.each(WIDTHS)("%i pixels, without Vault and with Consul on the nodes: no layout defects", async (width) => {
-      const page = await opened(previewPage(modelOf(colocated)), { width, scheme: "light" });
+      const page = await opened(renderPreviewPage(modelOf(colocated)), { width, scheme: "light" });
       expect(await faults(page)).toEqual([]);
       await page.screenshot({ fullPage: true, path: join(FOLDER, `colocated-${width}.png`) });
       await page.close();

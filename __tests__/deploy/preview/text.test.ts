@@ -1,13 +1,13 @@
 import { production, staging } from "../../../environments/example";
 import type { PlatformModel } from "../../../scripts/deploy/preview/model";
-import { prerequisitesText, previewText } from "../../../scripts/deploy/preview/text";
-import { formatParagraph, formatWrappedTable, wrap } from "../../../scripts/deploy/preview/text/table";
+import { renderPrerequisitesText, renderPreviewText } from "../../../scripts/deploy/preview/text";
+import { formatParagraph, formatWrappedTable, wrapWords } from "../../../scripts/deploy/preview/text/table";
 import { modelOf } from "./platform";
 
 // Some tests synthesize all four stacks again, beside other suites on few cores.
 
 const model = modelOf(production);
-const text = previewText(model);
+const text = renderPreviewText(model);
 const ESCAPE = String.fromCharCode(27);
 
 test("opens with a five-line summary", () => {
@@ -29,7 +29,7 @@ test("names every stack, job, grant, secret and image", () => {
 
 test.each([88, 100, 120])("fits %i columns, except for a version or hash that is wider than its column", (width) => {
   expect(
-    previewText(model, { width })
+    renderPreviewText(model, { width })
       .split("\n")
       .filter((line) => line.length > width && !/\S{28}$/.test(line)),
   ).toEqual([]);
@@ -38,18 +38,18 @@ test.each([88, 100, 120])("fits %i columns, except for a version or hash that is
 test("does not depend on the machine or the date", () => {
   expect(text).not.toContain(process.cwd());
   expect(text).not.toMatch(/\b20\d\d-\d\d-\d\d\b(?!T)/);
-  expect(previewText(modelOf(production))).toBe(text);
+  expect(renderPreviewText(modelOf(production))).toBe(text);
 });
 
 test("uses emphasis only on a terminal, with the same text", () => {
   expect(text).not.toContain(ESCAPE);
-  const coloured = previewText(model, { colour: true });
+  const coloured = renderPreviewText(model, { colour: true });
   expect(coloured).toContain(ESCAPE);
   expect(coloured.replaceAll(new RegExp(`${ESCAPE}\\[\\d+m`, "g"), "")).toBe(text);
 });
 
 test("another environment reads differently", () => {
-  const other = previewText(modelOf(staging));
+  const other = renderPreviewText(modelOf(staging));
   expect(other.split("\n")[0]).toMatch(/ staging$/);
   expect(other).toContain("gvfx-staging/app/trading");
   expect(other).not.toContain("tag:gvfx-app");
@@ -57,7 +57,7 @@ test("another environment reads differently", () => {
 
 describe("images", () => {
   const images = (change: Partial<PlatformModel>) =>
-    /^ {2}images .*$/m.exec(previewText({ ...model, ...change }))?.[0].trim();
+    /^ {2}images .*$/m.exec(renderPreviewText({ ...model, ...change }))?.[0].trim();
 
   test("are all pinned", () => {
     const pinned = model.images.map((image) => ({ ...image, digest: `sha256:${"a".repeat(64)}` }));
@@ -71,7 +71,7 @@ describe("images", () => {
 
 test("settings that differ between jobs are shown per job", () => {
   const [first, ...others] = model.jobs;
-  const mixed = previewText(
+  const mixed = renderPreviewText(
     {
       ...model,
       jobs: [{ ...first, checkedEvery: "7s", updateLimit: "healthy for 1m" }, ...others],
@@ -101,7 +101,7 @@ test("the machine's part says what is there, what is missing and what to do next
     ],
     next: { command: "npx cdktf diff foundation", why: "shows it" },
   };
-  expect(prerequisitesText(report)).toMatchSnapshot();
+  expect(renderPrerequisitesText(report)).toMatchSnapshot();
 });
 
 describe("tables", () => {
@@ -119,7 +119,7 @@ describe("tables", () => {
 
   test("never cut a word", () => {
     expect(formatWrappedTable([["unbreakable", "x"]], { width: 5 })).toEqual(["  unbreakable  x"]);
-    expect(wrap("unbreakable x", 4)).toEqual(["unbreakable", "x"]);
+    expect(wrapWords("unbreakable x", 4)).toEqual(["unbreakable", "x"]);
   });
 
   test("do not break at a non-breaking space", () => {

@@ -1,6 +1,6 @@
 import fc from "../../properties";
 import { production } from "../../../environments/example";
-import type { Flow, FlowParticipant } from "../../../scripts/deploy/preview/model/flows";
+import type { NetworkFlow, FlowParticipant } from "../../../scripts/deploy/preview/model/flows";
 import { assignFlowsToLanes } from "../../../scripts/deploy/preview/topology/lanes";
 import { layOutTopology, NARROW_LAYOUT, WIDE_LAYOUT } from "../../../scripts/deploy/preview/topology/layout";
 import { LONG_NAMES, modelOf } from "./platform";
@@ -23,7 +23,8 @@ const flow = fc
   })
   .filter(({ from, to }) => from !== to);
 const flowSets = fc.uniqueArray(flow, { selector: ({ from, to }) => `${from} ${to}`, maxLength: 30 });
-const pairs = (flows: readonly Pick<Flow, "from" | "to">[]) => flows.map(({ from, to }) => `${from} ${to}`).sort();
+const pairs = (flows: readonly Pick<NetworkFlow, "from" | "to">[]) =>
+  flows.map(({ from, to }) => `${from} ${to}`).sort();
 
 describe("lanes", () => {
   test("represent exactly the flows", () => {

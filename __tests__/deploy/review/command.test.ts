@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { STACK_IDS } from "../../../contracts/stacks";
-import type { Diff, StackOutcome } from "../../../scripts/deploy/diff/report";
+import type { EnvironmentDiff, StackPlanOutcome } from "../../../scripts/deploy/diff/report";
 import { mergeDiffs } from "../../../scripts/deploy/review/merge";
 import { reviewCommand } from "../../../scripts/deploy/review/command";
 import { parsed } from "../../command/parsed";
@@ -112,7 +112,7 @@ describe("touched", () => {
 });
 
 const MARKER = "<!-- gvfx diff production -->";
-const planned = (stack: string, what = `job ${stack}`): StackOutcome => ({
+const planned = (stack: string, what = `job ${stack}`): StackPlanOutcome => ({
   outcome: "planned",
   stack,
   changes: [
@@ -120,7 +120,11 @@ const planned = (stack: string, what = `job ${stack}`): StackOutcome => ({
   ],
   outputs: [],
 });
-const diff = (...stacks: StackOutcome[]): Diff => ({ environment: environment.name, stacks, guardrails: { held: 24 } });
+const diff = (...stacks: StackPlanOutcome[]): EnvironmentDiff => ({
+  environment: environment.name,
+  stacks,
+  guardrails: { held: 24 },
+});
 
 describe("comment", () => {
   const WAITS = "waits for approval";

@@ -89,8 +89,8 @@ export class AppDouble {
     if (page !== undefined && this.sections === "absent")
       return { status: 404, type: "text/html", body: "<html>404</html>", side };
     if (page !== undefined) return { status: 200, type: "text/html", body: frontend.renderPage(pathname), side };
-    if (pathname === frontend.SCRIPT_PATH) {
-      const body = frontend.renderScript({ goldPairs: this.pagePairs.gold, cryptoPairs: this.pagePairs.crypto });
+    if (pathname === frontend.BROWSER_SCRIPT_PATH) {
+      const body = frontend.renderBrowserScript({ goldPairs: this.pagePairs.gold, cryptoPairs: this.pagePairs.crypto });
       return { status: 200, body, side, ...this.script };
     }
     if (pathname === "/api/backend/bingx/market-data/candles") {

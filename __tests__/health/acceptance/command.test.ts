@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import {
-  acceptancePage,
+  renderAcceptanceReportPage,
   formatAcceptanceResult,
   writeAcceptanceReport,
 } from "../../../scripts/health/acceptance/report";
@@ -95,7 +95,7 @@ test("the page shows labelled figures and timelines, with each bound beside its 
     ],
   };
   expect(formatAcceptanceResult(result)).toMatch(/✗.* longest gap +5200 ms.*5000/);
-  const page = acceptancePage(result);
+  const page = renderAcceptanceReportPage(result);
   expect(page).toContain("&lt;b&gt;checked&lt;/b&gt;");
   expect(page).not.toContain("<b>");
   expect(page).toMatch(/<rect x="[\d.]+" y="5" width="[\d.]+"/);

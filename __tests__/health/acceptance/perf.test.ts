@@ -6,7 +6,7 @@ import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import {
   compareWithBaseline,
   measureWorkloads,
-  type Baseline,
+  type LatencyBaseline,
   type Workload,
 } from "../../../scripts/health/acceptance/perf";
 import { overallVerdict } from "../../../scripts/health/acceptance/result";
@@ -19,7 +19,7 @@ const signal = new AbortController().signal;
 function workload(id: string, ms: () => number, clock: { time: number }): Workload {
   return { id, title: id, sendRequest: () => Promise.resolve(void (clock.time += ms())) };
 }
-const baseline = (p95: number): Baseline => ({
+const baseline = (p95: number): LatencyBaseline => ({
   version: 1,
   environment: "production",
   side: "legacy",

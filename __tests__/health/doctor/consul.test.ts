@@ -1,5 +1,5 @@
 /** Checks of Consul, against a double that answers as Consul 1.21 does. */
-import { serversOutcome, versionsOutcome } from "../../../scripts/health/doctor/checks/consul";
+import { checkConsulServerHealth, checkConsulVersionSkew } from "../../../scripts/health/doctor/checks/consul";
 import type { ConsulServer } from "../../../scripts/systems/consul/client";
 import { parseEnvironment } from "../../../environments/parse";
 import { colocated } from "../../environments/colocated";
@@ -248,14 +248,14 @@ test.each([
   ["1.24.0", "1.21.4", "fail"],
   ["2.0.0", "1.21.4", "fail"],
 ])("servers %s and agents %s: %s", (version, agents, verdict) => {
-  expect(versionsOutcome(agents, [server("100.64.0.21", version)])).toMatchObject({ verdict });
+  expect(checkConsulVersionSkew(agents, [server("100.64.0.21", version)])).toMatchObject({ verdict });
 });
 
 test("ignores a server that the environment does not list", () => {
   const env = productionEnvironment();
   const listed = env.consul.servers.map((address) => server(address, "1.21.4"));
-  expect(serversOutcome(env, [...listed, server("100.64.0.29", "1.21.4")])).toMatchObject({ verdict: "pass" });
-  expect(versionsOutcome("1.21.4", [])).toMatchObject({ verdict: "inconclusive" });
+  expect(checkConsulServerHealth(env, [...listed, server("100.64.0.29", "1.21.4")])).toMatchObject({ verdict: "pass" });
+  expect(checkConsulVersionSkew("1.21.4", [])).toMatchObject({ verdict: "inconclusive" });
 });
 
 describe("TLS", () => {

@@ -4,15 +4,19 @@
 import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
 import { consulSettingsOutcome, consulTokensOutcome } from "../../../scripts/health/doctor/checks/node-consul";
-import type { AgentConfig, AgentProcess, ReadableAgent } from "../../../scripts/health/doctor/existing-consul/agent";
-import { settingsCommands } from "../../../scripts/health/doctor/existing-consul/fix";
-import { missingSettings, type Settings } from "../../../scripts/health/doctor/existing-consul/settings";
+import type {
+  AgentConfig,
+  AgentProcess,
+  InspectedConsulAgent,
+} from "../../../scripts/health/doctor/existing-consul/agent";
+import { buildSettingsFixCommands } from "../../../scripts/health/doctor/existing-consul/fix";
+import { missingSettings, type ConsulAgentSettings } from "../../../scripts/health/doctor/existing-consul/settings";
 import { colocated } from "../../environments/colocated";
 
 const env = parseEnvironment("production", colocated);
 const node = { name: "server-1", address: "100.64.0.11", role: "app" } as const;
 
-function agent(config: Partial<AgentConfig> = {}, process: Partial<AgentProcess> = {}): ReadableAgent {
+function agent(config: Partial<AgentConfig> = {}, process: Partial<AgentProcess> = {}): InspectedConsulAgent {
   return {
     state: "readable",
     config: {
@@ -56,7 +60,7 @@ function agent(config: Partial<AgentConfig> = {}, process: Partial<AgentProcess>
 
 const BOTH = "127.0.0.1 100.64.0.11";
 
-test.each<[string, Partial<AgentConfig>, Settings]>([
+test.each<[string, Partial<AgentConfig>, ConsulAgentSettings]>([
   ["has everything", {}, {}],
   [
     "is a default client",
@@ -88,7 +92,7 @@ test("a longer lease tolerates a slower election", () => {
 test("the commands replace no file, and give the unit what it lacks", () => {
   const process = { mayBindDnsPort: false, leavesOnStop: true, flags: ["dns-port"] };
   const existing = agent({ DNSPort: 8600 }, { ...process, configFiles: ["/etc/consul.d/zz-gvfx-1.hcl"] });
-  expect(settingsCommands(existing, { "ports.dns": 53 }).join("\n"))
+  expect(buildSettingsFixCommands(existing, { "ports.dns": 53 }).join("\n"))
     .toBe(`# Clients of DNS port 8600 must move to port 53.
 # Remove -dns-port from the agent's command line: flags override files.
 sudo install -D -m 0644 /dev/stdin '/etc/consul.d/zz-gvfx-2.hcl' <<'EOF'

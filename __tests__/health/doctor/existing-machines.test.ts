@@ -2,11 +2,11 @@
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { adoptionOutcome } from "../../../scripts/health/doctor/checks/adoption";
-import { ownershipOutcome } from "../../../scripts/health/doctor/checks/node-ownership";
-import { portsOutcome } from "../../../scripts/health/doctor/checks/node-ports";
-import type { Listener } from "../../../scripts/health/doctor/probe/facts";
-import { needsConsulFiles, probePlan } from "../../../scripts/health/doctor/probe/plan";
-import { parseSurveys } from "../../../scripts/deploy/adopt/plan";
+import { checkNoForeignAgents } from "../../../scripts/health/doctor/checks/node-ownership";
+import { checkRequiredPortsFree } from "../../../scripts/health/doctor/checks/node-ports";
+import type { ListeningSocket } from "../../../scripts/health/doctor/probe/facts";
+import { needsConsulFiles, buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
+import { parseNomadSurveys } from "../../../scripts/deploy/adopt/plan";
 import { colocated } from "../../environments/colocated";
 import { dataNode, env as separate, facts, otherNode } from "./doubles/facts";
 
@@ -21,12 +21,12 @@ test.each<[string, number, string, Environment, string]>([
   ["dnsmasq", 53, "its own agent", env, "fail"],
   ["docker-proxy", env.ports.postgres, "adoption", env, "fail"],
 ])("%s on port %d with %s: %#", (program, port, _layout, environment, verdict) => {
-  const listeners: Listener[] = [{ protocol: "tcp", address: "*", port, program }];
-  expect(portsOutcome(environment, dataNode, facts({ listeners })).verdict).toBe(verdict);
+  const listeners: ListeningSocket[] = [{ protocol: "tcp", address: "*", port, program }];
+  expect(checkRequiredPortsFree(environment, dataNode, facts({ listeners })).verdict).toBe(verdict);
 });
 
 test("the probe looks for no Vault, gossip key or CA, and leaves the operator's agents out of its findings", () => {
-  const { files, endpoints, gossipKeyFile, ownership } = probePlan(env, dataNode);
+  const { files, endpoints, gossipKeyFile, ownership } = buildProbePlan(env, dataNode);
   expect(files.filter((path) => /consul|vault/.test(path))).toEqual([]);
   expect(endpoints.map(({ port }) => port)).not.toContain(8200);
   expect(gossipKeyFile).toBeUndefined();
@@ -39,7 +39,7 @@ test("a witness that Vultr creates needs the gossip key from one of the nodes", 
 });
 
 test("the fix for a foreign Nomad names nomad.adopt", () => {
-  expect(ownershipOutcome(facts({ foreign: ["a running nomad agent (pid 7)"] }))).toMatchObject({
+  expect(checkNoForeignAgents(facts({ foreign: ["a running nomad agent (pid 7)"] }))).toMatchObject({
     verdict: "fail",
     mend: expect.stringContaining("nomad.adopt"),
   });
@@ -47,11 +47,13 @@ test("the fix for a foreign Nomad names nomad.adopt", () => {
 
 test("an adoption is described, and fails with what blocks it", () => {
   const survey = ["agent\t2.0.5\tnomad.service\tserver-1", "job\tdefault/reports"];
-  expect(adoptionOutcome(parseSurveys(env, { "server-1": survey }))).toMatchObject({
+  expect(adoptionOutcome(parseNomadSurveys(env, { "server-1": survey }))).toMatchObject({
     verdict: "pass",
     detail: expect.stringContaining("default/reports"),
   });
-  expect(adoptionOutcome(parseSurveys(env, { witness: [...survey, "problem\tno leader\tStart it"] }))).toMatchObject({
+  expect(
+    adoptionOutcome(parseNomadSurveys(env, { witness: [...survey, "problem\tno leader\tStart it"] })),
+  ).toMatchObject({
     verdict: "fail",
     detail: expect.stringContaining("witness: no leader"),
     mend: "Start it",

@@ -2,7 +2,7 @@ import { isWarning } from "../../../scripts/health/doctor/check";
 import { memoryCheck, memoryOutcome } from "../../../scripts/health/doctor/checks/memory";
 import type { DoctorContext } from "../../../scripts/health/doctor/context";
 import { planMemory } from "../../../scripts/systems/app/memory-limits";
-import { jsonReport, textReport } from "../../../scripts/health/doctor/report";
+import { formatJsonReport, formatTextReport } from "../../../scripts/health/doctor/report";
 import { expectTranscript } from "../../command/transcript";
 import { doubledEnvironment } from "./doubles/environment";
 import { env, facts } from "./doubles/facts";
@@ -23,11 +23,17 @@ test.each([
 
 test("a warning prints its fix and leaves the verdict a pass", () => {
   const results = [{ check: memoryCheck(env), outcome: memoryOutcome(env, [32_000, 64_000]) }];
-  expect(JSON.parse(jsonReport(env.name, results, []))).toMatchObject({
+  expect(JSON.parse(formatJsonReport(env.name, results, []))).toMatchObject({
     verdict: "pass",
     checks: [{ id: "app.memory", verdict: "pass", warning: true }],
   });
-  expectTranscript("doctor", [], { written: textReport(env.name, results, []), status: 0 }, [], "low memory limits");
+  expectTranscript(
+    "doctor",
+    [],
+    { written: formatTextReport(env.name, results, []), status: 0 },
+    [],
+    "low memory limits",
+  );
 });
 
 test("memory that cannot be read is inconclusive", async () => {

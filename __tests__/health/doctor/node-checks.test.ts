@@ -6,11 +6,11 @@ import {
   requiredFreeSpace,
   diskSpaceOutcome,
   syncLatencyOutcome,
-  volumesOutcome,
+  checkVolumesFolder,
 } from "../../../scripts/health/doctor/checks/node-disk";
 import {
   agentCertificateOutcome,
-  certificateOutcome,
+  checkCertificateExpiry,
   gossipKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-files";
 import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
@@ -18,7 +18,7 @@ import {
   nodeClockOutcome,
   dockerOutcome,
   loginOutcome,
-  platformOutcome,
+  checkNodePlatformAndTools,
   agentVersionsOutcome,
   hostKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-system";
@@ -152,7 +152,7 @@ describe("disk space", () => {
     [{}, "pass"],
   ] as const)("folder of the volumes %j: %s", (file, expected) => {
     for (const node of [dataNode, otherNode])
-      expect(verdict(volumesOutcome(node, "/srv/gvfx", withFile("/srv/gvfx", file)))).toBe(expected);
+      expect(verdict(checkVolumesFolder(node, "/srv/gvfx", withFile("/srv/gvfx", file)))).toBe(expected);
   });
 });
 
@@ -266,7 +266,7 @@ describe("files that the operator places", () => {
   ])("CA, %s: %s", (_what, expected, ends) => {
     expect(
       verdict(
-        certificateOutcome(
+        checkCertificateExpiry(
           "/ca.pem",
           ends.map((validTo) => ({ validTo })),
           "mend",
@@ -284,7 +284,7 @@ describe("platform and programs", () => {
     ["Darwin", "fail", { system: "Darwin" }],
     ["without unzip", "fail", { missingTools: ["unzip"] }],
   ])("%s: %s", (_what, expected, change) => {
-    expect(verdict(platformOutcome(env, facts(change)))).toBe(expected);
+    expect(verdict(checkNodePlatformAndTools(env, facts(change)))).toBe(expected);
   });
 
   test.each([

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { Outcome } from "../../../scripts/command/outcome";
 import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
 import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
-import { probePlan } from "../../../scripts/health/doctor/probe/plan";
-import { PROBE_BEGIN_MARKER, PROBE_END_MARKER, probeScript } from "../../../scripts/health/doctor/probe/script";
+import { buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER, buildProbeScript } from "../../../scripts/health/doctor/probe/script";
 import { dataNode, env, facts } from "./doubles/facts";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-docker-config-"));
@@ -25,7 +25,7 @@ function check(host: string, content: string | Buffer): Outcome {
   const withRegistry = { ...env, images: { ...env.images, registry: { host, credentials } } };
   const registryFile = join(folder, "config.json");
   writeFileSync(registryFile, content);
-  const script = probeScript({ ...probePlan(withRegistry, dataNode), registryFile });
+  const script = buildProbeScript({ ...buildProbePlan(withRegistry, dataNode), registryFile });
   const output = execFileSync("sh", ["-s"], {
     input: script.replace(/main; exit 0\n$/, "docker_config </dev/null\n"),
     env: { PATH: `${folder}:${process.env.PATH}` },

@@ -1,21 +1,21 @@
 /** Verdicts on a node's surroundings: ports, a colocated legacy app, the network, and SSH failures. */
 import { SshFailure, type SshFailureReason } from "../../../scripts/systems/ssh";
 import {
-  addressOutcome,
-  keyExpiryOutcome,
+  checkNodeTailnetAddress,
+  checkTailscaleKeyExpiry,
   publicAddressOutcome,
   connectivityOutcome,
-  recursorsOutcome,
+  checkDnsRecursors,
 } from "../../../scripts/health/doctor/checks/node-network";
-import { ownershipOutcome } from "../../../scripts/health/doctor/checks/node-ownership";
+import { checkNoForeignAgents } from "../../../scripts/health/doctor/checks/node-ownership";
 import {
   legacyPortConflictOutcome,
-  portsOutcome,
+  checkRequiredPortsFree,
   requiredPorts,
 } from "../../../scripts/health/doctor/checks/node-ports";
 import { nodeChecks, sshFailureOutcome } from "../../../scripts/health/doctor/checks/nodes";
 import type { Outcome } from "../../../scripts/command/outcome";
-import type { Listener, ConnectionAttemptResult } from "../../../scripts/health/doctor/probe/facts";
+import type { ListeningSocket, ConnectionAttemptResult } from "../../../scripts/health/doctor/probe/facts";
 import { NONEXISTENT_DNS_NAME } from "../../../scripts/health/doctor/probe/plan";
 import { dataNode, dnsHeader, env, facts, goodFacts, otherNode, witnessNode } from "./doubles/facts";
 
@@ -27,24 +27,24 @@ test.each([
   [["/var/lib/consul/raft"], "fail"],
   [undefined, "inconclusive"],
 ])("ownership with the findings %j: %s", (foreign, verdict) => {
-  expect(ownershipOutcome(facts({ foreign })).verdict).toBe(verdict);
+  expect(checkNoForeignAgents(facts({ foreign })).verdict).toBe(verdict);
 });
 
 describe("ports", () => {
-  const listening = (...listeners: Listener[]) => facts({ listeners, marked: true });
+  const listening = (...listeners: ListeningSocket[]) => facts({ listeners, marked: true });
   const on = (
     port: number,
     address = "*",
     program: string | undefined = "python3",
     protocol: "tcp" | "udp" = "tcp",
-  ): Listener => ({ protocol, address, port, program });
+  ): ListeningSocket => ({ protocol, address, port, program });
 
   test.each([{ marked: false }, { marked: true, foreign: ["a running nomad agent (pid 7)"] }])(
     "a Nomad that we did not install does not hold its port for the platform: %j",
     (ownership) => {
-      expect(portsOutcome(env, dataNode, facts({ listeners: [on(4646, "*", "nomad")], ...ownership })).verdict).toBe(
-        "fail",
-      );
+      expect(
+        checkRequiredPortsFree(env, dataNode, facts({ listeners: [on(4646, "*", "nomad")], ...ownership })).verdict,
+      ).toBe("fail");
     },
   );
 
@@ -74,7 +74,9 @@ describe("ports", () => {
   test.each(requiredPorts(env, dataNode).map((use) => [`${use.protocol} ${use.port}`, use] as const))(
     "%s bound on all addresses fails, and names the process",
     (_name, use) => {
-      expect(portsOutcome(env, dataNode, listening(on(use.port, "*", "python3", use.protocol)))).toMatchObject({
+      expect(
+        checkRequiredPortsFree(env, dataNode, listening(on(use.port, "*", "python3", use.protocol))),
+      ).toMatchObject({
         verdict: "fail",
         detail: expect.stringMatching(`${use.protocol} ${use.port} .*${use.by}.* python3 `),
         mend: expect.stringContaining(`ss -lntup 'sport = :${use.port}'`),
@@ -96,12 +98,12 @@ describe("ports", () => {
     ["Consul itself", "pass", on(53, dataNode.address, "consul", "udp")],
     ["a container of another project", "fail", on(8787, "*", "docker-proxy")],
   ])("%s: %s", (_what, expected, listener) => {
-    expect(verdict(portsOutcome(env, dataNode, listening(listener)))).toBe(expected);
+    expect(verdict(checkRequiredPortsFree(env, dataNode, listening(listener)))).toBe(expected);
   });
 
   test("a container's port is the platform's own where Nomad runs", () => {
     expect(
-      portsOutcome(
+      checkRequiredPortsFree(
         env,
         dataNode,
         listening(on(8787, dataNode.address, "docker-proxy"), on(4646, dataNode.address, "nomad")),
@@ -112,12 +114,16 @@ describe("ports", () => {
   test("without root, a port with an unknown owner is inconclusive", () => {
     const taken = on(4646, dataNode.address);
     expect(
-      verdict(portsOutcome(env, dataNode, facts({ root: false, listeners: [{ ...taken, program: undefined }] }))),
+      verdict(
+        checkRequiredPortsFree(env, dataNode, facts({ root: false, listeners: [{ ...taken, program: undefined }] })),
+      ),
     ).toBe("inconclusive");
     expect(
-      verdict(portsOutcome(env, dataNode, facts({ root: true, listeners: [{ ...taken, program: undefined }] }))),
+      verdict(
+        checkRequiredPortsFree(env, dataNode, facts({ root: true, listeners: [{ ...taken, program: undefined }] })),
+      ),
     ).toBe("fail");
-    expect(verdict(portsOutcome(env, dataNode, facts({ listeners: undefined })))).toBe("inconclusive");
+    expect(verdict(checkRequiredPortsFree(env, dataNode, facts({ listeners: undefined })))).toBe("inconclusive");
   });
 });
 
@@ -168,12 +174,12 @@ describe("legacy on a node", () => {
 
 describe("network", () => {
   test("the address and the name are the environment's", () => {
-    expect(verdict(addressOutcome(dataNode, goodFacts))).toBe("pass");
-    expect(verdict(addressOutcome(dataNode, facts({ addresses: ["100.64.0.99"] })))).toBe("fail");
-    expect(verdict(addressOutcome(dataNode, facts({ addresses: [] })))).toBe("inconclusive");
-    expect(verdict(addressOutcome({ ...dataNode, tailnetName: "other.example-tailnet.ts.net" }, goodFacts))).toBe(
-      "fail",
-    );
+    expect(verdict(checkNodeTailnetAddress(dataNode, goodFacts))).toBe("pass");
+    expect(verdict(checkNodeTailnetAddress(dataNode, facts({ addresses: ["100.64.0.99"] })))).toBe("fail");
+    expect(verdict(checkNodeTailnetAddress(dataNode, facts({ addresses: [] })))).toBe("inconclusive");
+    expect(
+      verdict(checkNodeTailnetAddress({ ...dataNode, tailnetName: "other.example-tailnet.ts.net" }, goodFacts)),
+    ).toBe("fail");
   });
 
   test("an expiring key fails once foundation is deployed, however distant the expiry", () => {
@@ -181,25 +187,25 @@ describe("network", () => {
     const ending = facts({
       tailscale: { version: "1.90.6", self: self && { ...self, keyExpiry: new Date("2099-01-01T00:00:00Z") } },
     });
-    expect(verdict(keyExpiryOutcome(dataNode, goodFacts))).toBe("pass");
-    expect(verdict(keyExpiryOutcome(dataNode, ending))).toBe("pass");
-    expect(verdict(keyExpiryOutcome({ ...dataNode, tailnetName: undefined }, ending))).toBe("fail");
-    expect(keyExpiryOutcome(dataNode, { ...ending, marked: true })).toMatchObject({
+    expect(verdict(checkTailscaleKeyExpiry(dataNode, goodFacts))).toBe("pass");
+    expect(verdict(checkTailscaleKeyExpiry(dataNode, ending))).toBe("pass");
+    expect(verdict(checkTailscaleKeyExpiry({ ...dataNode, tailnetName: undefined }, ending))).toBe("fail");
+    expect(checkTailscaleKeyExpiry(dataNode, { ...ending, marked: true })).toMatchObject({
       verdict: "fail",
       mend: expect.stringContaining("Disable key expiry"),
     });
     expect(
       verdict(
-        keyExpiryOutcome(
+        checkTailscaleKeyExpiry(
           dataNode,
           facts({ tailscale: { version: "1.90.6", self: self && { ...self, online: false } } }),
         ),
       ),
     ).toBe("fail");
-    expect(verdict(keyExpiryOutcome(dataNode, facts({ tailscale: { version: "1.90.6", self: undefined } })))).toBe(
-      "fail",
-    );
-    expect(verdict(keyExpiryOutcome(dataNode, facts({ tailscale: undefined })))).toBe("fail");
+    expect(
+      verdict(checkTailscaleKeyExpiry(dataNode, facts({ tailscale: { version: "1.90.6", self: undefined } }))),
+    ).toBe("fail");
+    expect(verdict(checkTailscaleKeyExpiry(dataNode, facts({ tailscale: undefined })))).toBe("fail");
   });
 
   const reaching = (at: string, state: ConnectionAttemptResult) =>
@@ -232,9 +238,9 @@ describe("network", () => {
     ["silence", "fail", [], "releases.hashicorp.com"],
     ["another's answer", "fail", [0, 0, ...dnsHeader(0, 1).slice(2)], "releases.hashicorp.com"],
   ])("a resolver's %s: %s", (_what, expected, bytes, name) => {
-    expect(verdict(recursorsOutcome(dataNode, facts({ recursors: new Map([["100.100.100.100", bytes]]) }), name))).toBe(
-      expected,
-    );
+    expect(
+      verdict(checkDnsRecursors(dataNode, facts({ recursors: new Map([["100.100.100.100", bytes]]) }), name)),
+    ).toBe(expected);
   });
 
   test("the public address must be on the API key's allowlist", () => {
@@ -248,7 +254,7 @@ describe("network", () => {
   });
 
   test("resolvers that could not be queried are inconclusive", () => {
-    expect(verdict(recursorsOutcome(dataNode, facts({ recursors: undefined }), "releases.hashicorp.com"))).toBe(
+    expect(verdict(checkDnsRecursors(dataNode, facts({ recursors: undefined }), "releases.hashicorp.com"))).toBe(
       "inconclusive",
     );
   });

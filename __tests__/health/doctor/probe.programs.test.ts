@@ -3,20 +3,25 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fingerprint, runScript, sshArguments, SshFailure } from "../../../scripts/systems/ssh";
+import { hostKeyFingerprint, runScript, sshArguments, SshFailure } from "../../../scripts/systems/ssh";
 import { fail } from "../../../scripts/command/outcome";
 import { sshOutcome } from "../../../scripts/health/doctor/checks/nodes";
-import { PROBE_BODY } from "../../../scripts/health/doctor/probe/body";
+import { PROBE_SCRIPT_BODY } from "../../../scripts/health/doctor/probe/body";
 import type { NodeFacts } from "../../../scripts/health/doctor/probe/facts";
-import { UnreadableFacts } from "../../../scripts/health/doctor/probe/lines";
+import { IncompleteProbeOutput } from "../../../scripts/health/doctor/probe/lines";
 import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
-import { probedNodes, probePlan, type ProbePlan, type ProbedNode } from "../../../scripts/health/doctor/probe/plan";
-import { clockSample, probeNode } from "../../../scripts/health/doctor/probe/probe";
+import {
+  listNodesToProbe,
+  buildProbePlan,
+  type ProbePlan,
+  type ProbedNode,
+} from "../../../scripts/health/doctor/probe/plan";
+import { estimateNodeClockOffset, probeNode } from "../../../scripts/health/doctor/probe/probe";
 import {
   PROBE_BEGIN_MARKER,
   PROBE_END_MARKER,
-  probeScript,
-  SYNC_SAMPLES,
+  buildProbeScript,
+  SYNC_WRITE_SAMPLES,
 } from "../../../scripts/health/doctor/probe/script";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
 import { FakeNetwork, fakeNodeState, NODE_HOST_KEY, OTHER_HOST_KEY, type FakeNodeState } from "./doubles/node";
@@ -26,8 +31,8 @@ import { startDouble } from "./doubles/server";
 const files = mkdtempSync(join(tmpdir(), "gvfx-probe-"));
 const network = new FakeNetwork();
 const env = doubledEnvironment({ files });
-const node = probedNodes(env)[0];
-const quiet: ProbePlan = { ...probePlan(env, node), endpoints: [], recursors: [], syncPaths: [] };
+const node = listNodesToProbe(env)[0];
+const quiet: ProbePlan = { ...buildProbePlan(env, node), endpoints: [], recursors: [], syncPaths: [] };
 
 afterAll(() => {
   network.remove();
@@ -45,8 +50,9 @@ function probe(
 }
 
 test("is a script that sh and bash can read", () => {
-  for (const shell of ["sh", "bash"]) execFileSync(shell, ["-n"], { input: probeScript(probePlan(env, node)) });
-  expect(PROBE_BODY).not.toContain("${");
+  for (const shell of ["sh", "bash"])
+    execFileSync(shell, ["-n"], { input: buildProbeScript(buildProbePlan(env, node)) });
+  expect(PROBE_SCRIPT_BODY).not.toContain("${");
 });
 
 test("quotes every value of an environment", async () => {
@@ -123,15 +129,15 @@ test.each([0, 800, -3_000])("reads a clock offset of %d ms, corrected for latenc
 });
 
 test("subtracts half the round trip, and widens the uncertainty for whole seconds", () => {
-  expect(clockSample("1795543741123456789", 1_795_543_741_000, 1_795_543_741_100)).toEqual({
+  expect(estimateNodeClockOffset("1795543741123456789", 1_795_543_741_000, 1_795_543_741_100)).toEqual({
     milliseconds: expect.closeTo(73.46, 1),
     uncertainty: 50,
   });
-  expect(clockSample("1795543741%N", 1_795_543_741_000, 1_795_543_741_100)).toEqual({
+  expect(estimateNodeClockOffset("1795543741%N", 1_795_543_741_000, 1_795_543_741_100)).toEqual({
     milliseconds: 450,
     uncertainty: 550,
   });
-  expect(clockSample("", 0, 0)).toBeUndefined();
+  expect(estimateNodeClockOffset("", 0, 0)).toBeUndefined();
 });
 
 test("times each of a hundred synchronous writes, in the nearest folder that exists, and removes what it wrote", async () => {
@@ -144,7 +150,7 @@ test("times each of a hundred synchronous writes, in the nearest folder that exi
   const { folder, seconds } = facts.syncs.get(`${files}/var/lib/nomad`)!;
   expect(folder).toBe(files);
   expect(seconds.length).toBeGreaterThan(0);
-  expect(seconds.length).toBeLessThanOrEqual(SYNC_SAMPLES);
+  expect(seconds.length).toBeLessThanOrEqual(SYNC_WRITE_SAMPLES);
   expect(seconds.every((s) => s > 0 && s < 10)).toBe(true);
   expect(readdirSync(files).filter((name) => name.includes("doctor"))).toEqual([]);
 });
@@ -158,7 +164,7 @@ test("times a disk once for all folders on it", async () => {
   );
   expect([...facts.syncs.keys()]).toEqual([env.nomad.dataDir]);
   expect(facts.syncs.get(env.nomad.dataDir)?.seconds).toEqual(
-    Array.from({ length: SYNC_SAMPLES }, (_, i) => [0.002, 0.03][i % 2]),
+    Array.from({ length: SYNC_WRITE_SAMPLES }, (_, i) => [0.002, 0.03][i % 2]),
   );
 });
 
@@ -187,7 +193,7 @@ test("reports the mode and owner of files, and leaks no secret", async () => {
     mode: 0o600,
   });
   network.node("server-1", fakeNodeState(1));
-  const lines = await runScript(node, probeScript(quiet), {
+  const lines = await runScript(node, buildProbeScript(quiet), {
     variables: { PATH: network.path },
     onLine: (line, answer) => {
       if (line === "@clock?") answer("");
@@ -245,8 +251,8 @@ test("facts are read only between the probe's first and last line", () => {
     parseFacts(["Welcome!", "system=Fake", PROBE_BEGIN_MARKER, "system=Linux", PROBE_END_MARKER, "bye"], undefined)
       .system,
   ).toBe("Linux");
-  expect(() => parseFacts(["system=Linux"], undefined)).toThrow(UnreadableFacts);
-  expect(() => parseFacts([PROBE_BEGIN_MARKER, "system=Linux"], undefined)).toThrow(UnreadableFacts);
+  expect(() => parseFacts(["system=Linux"], undefined)).toThrow(IncompleteProbeOutput);
+  expect(() => parseFacts([PROBE_BEGIN_MARKER, "system=Linux"], undefined)).toThrow(IncompleteProbeOutput);
 });
 
 test.each([
@@ -291,7 +297,10 @@ describe("ssh", () => {
       (error: unknown) => error,
     );
     expect(failure).toBeInstanceOf(SshFailure);
-    expect(failure).toMatchObject({ reason: "host-key", message: expect.stringContaining(fingerprint(NODE_HOST_KEY)) });
+    expect(failure).toMatchObject({
+      reason: "host-key",
+      message: expect.stringContaining(hostKeyFingerprint(NODE_HOST_KEY)),
+    });
     expect(existsSync(knownHosts())).toBe(false);
     network.node("server-1", fakeNodeState(1));
     expect(await runScript(node, "echo ran", { variables: { PATH: network.path } })).toEqual(["ran"]);
@@ -351,7 +360,7 @@ describe("ssh", () => {
 
 test("the witness is probed if it exists, and only for what applies to it", () => {
   const production = productionEnvironment();
-  expect(probedNodes(production).map((n) => n.name)).toEqual(["server-1", "server-2"]);
+  expect(listNodesToProbe(production).map((n) => n.name)).toEqual(["server-1", "server-2"]);
   const existing = {
     ...production,
     witness: {
@@ -360,9 +369,9 @@ test("the witness is probed if it exists, and only for what applies to it", () =
       ssh: { ...production.witness.ssh, hostKey: NODE_HOST_KEY },
     },
   };
-  const witness = probedNodes(existing)[2] as ProbedNode;
+  const witness = listNodesToProbe(existing)[2] as ProbedNode;
   expect(witness).toMatchObject({ name: "witness", role: "witness", address: "100.64.0.13", holdsData: false });
-  const plan = probePlan(existing, witness);
+  const plan = buildProbePlan(existing, witness);
   expect(plan).toMatchObject({
     docker: false,
     certificates: ["/etc/consul.d/ca.pem", "/etc/nomad.d/tls/agent.pem"],

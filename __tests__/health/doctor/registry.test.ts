@@ -1,5 +1,5 @@
 /** Checks of the registry, against a double that supports both authentication schemes. */
-import { appRepositories, pullOutcome } from "../../../scripts/health/doctor/checks/registry";
+import { appRepositories, checkImagePullAccess } from "../../../scripts/health/doctor/checks/registry";
 import type { Environment } from "../../../environments/schema";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
@@ -123,7 +123,7 @@ test("checks only the repositories on this registry", () => {
   expect(appRepositories(env)).toEqual(["tv-goldviewfx-backend", "tv-goldviewfx-frontend", "tv-goldviewfx-rl-service"]);
   expect(appRepositories({ images: { ...env.images, backend: "ghcr.io/example/backend" } })).toHaveLength(2);
   expect(
-    pullOutcome("registry.example.com", false, [
+    checkImagePullAccess("registry.example.com", false, [
       { repository: "a", verdict: "refused" },
       { repository: "b", verdict: "no-such-repository" },
     ]),

@@ -1,9 +1,9 @@
 /** Checks of Vault, against a double that answers as Vault and OpenBao do. */
 import {
   authMethodOutcome,
-  mountOutcome,
-  sealOutcome,
-  versionOutcome,
+  checkVaultSecretsMount,
+  checkVaultUnsealed,
+  checkVaultVersion,
 } from "../../../scripts/health/doctor/checks/vault";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment } from "./doubles/environment";
@@ -223,7 +223,7 @@ test.each([
   ["2.7.2", "pass"],
 ])("version %s: %s", (version, verdict) => {
   expect(
-    versionOutcome("100.64.0.21", {
+    checkVaultVersion("100.64.0.21", {
       initialized: true,
       sealed: false,
       standby: false,
@@ -236,7 +236,7 @@ test.each([
 
 test("a standby counts as a working server", () => {
   expect(
-    sealOutcome("https://100.64.0.21:8200", {
+    checkVaultUnsealed("https://100.64.0.21:8200", {
       initialized: true,
       sealed: false,
       standby: true,
@@ -248,7 +248,7 @@ test("a standby counts as a working server", () => {
 });
 
 test("mounts and logins that cannot be listed are inconclusive", () => {
-  expect(mountOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
+  expect(checkVaultSecretsMount(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
   expect(authMethodOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
 });
 

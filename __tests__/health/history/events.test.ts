@@ -1,6 +1,6 @@
 /** Reconstructing a night's events from the data that Nomad still has in the morning. */
 import { listEvents } from "../../../scripts/health/history/events";
-import { historyText } from "../../../scripts/health/history/text";
+import { formatEventHistory } from "../../../scripts/health/history/text";
 import { environment } from "../../jobs/worked-example";
 import type { NomadHistory, PastAllocation } from "../../../scripts/systems/nomad/history";
 
@@ -40,7 +40,7 @@ const seen = (past: Partial<NomadHistory>) => listEvents({ ...QUIET, ...past }, 
 
 test("a quiet night has no events", () => {
   expect(seen({})).toEqual([]);
-  expect(historyText(environment, [], new Date(EVENING), new Date(MORNING))).toMatch(/nothing was deployed\.$/);
+  expect(formatEventHistory(environment, [], new Date(EVENING), new Date(MORNING))).toMatch(/nothing was deployed\.$/);
 });
 
 test("a lost node: its downtime, the jobs that stopped, and where they resumed", () => {
@@ -61,7 +61,7 @@ test("a lost node: its downtime, the jobs that stopped, and where they resumed",
     { at: at(0), until: at(65), who: "server-2", what: "away" },
     { at: at(0), until: at(18), who: "gvfx-worker", what: "nothing ran", then: "server-1" },
   ]);
-  expect(historyText(environment, found, new Date(EVENING), new Date(MORNING))).toBe(
+  expect(formatEventHistory(environment, found, new Date(EVENING), new Date(MORNING))).toBe(
     [
       "production, since 01-09 21:00:00 UTC",
       "  01-10 03:00:00  server-2     was down for 65 s",
@@ -121,7 +121,7 @@ test("groups the jobs of one deploy, gives a failed deploy's reason, and omits o
 
 test("shows ten lines, and counts the rest", () => {
   const many = Array.from({ length: 14 }, (_, i) => ({ at: at(i), who: "gvfx-api", what: "deployed" as const }));
-  const text = historyText(environment, many, new Date(EVENING), new Date(MORNING)).split("\n");
+  const text = formatEventHistory(environment, many, new Date(EVENING), new Date(MORNING)).split("\n");
   expect(text).toHaveLength(12);
   expect(text[1]).toBe("  4 earlier: use --json to list them");
 });

@@ -2,10 +2,10 @@ import type { BackupStatus } from "../../../contracts/backup";
 import type { StreamStatus } from "../../../contracts/backup-stream";
 import {
   assessContinuousBackup,
-  continuousBackupRows,
-  type ContinuousBackup,
+  formatContinuousBackupRows,
+  type ContinuousBackupStatus,
 } from "../../../scripts/health/status/continuous-backup";
-import { commandHints } from "../../../scripts/systems/connect";
+import { createCommandHints } from "../../../scripts/systems/connect";
 import { environment } from "../../jobs/worked-example";
 
 const NOW = new Date("2026-12-22T03:00:00Z");
@@ -14,7 +14,7 @@ const begun = (seconds: number): string => ago(seconds).slice(0, 19).replace(/\D
 const STREAM: StreamStatus = { reportedAt: ago(8), until: ago(10), stream: begun(90_000), base: "r1" };
 const RUNS: BackupStatus = { recoveryPoint: ago(400), recoverableFrom: ago(89_000), stream: STREAM.stream };
 
-function assess(stream: StreamStatus, { runs = RUNS, deployed = NaN, down = "" } = {}): ContinuousBackup {
+function assess(stream: StreamStatus, { runs = RUNS, deployed = NaN, down = "" } = {}): ContinuousBackupStatus {
   const nodes = environment.nodes.map(({ name }) => ({
     name,
     status: name === down ? "down" : "ready",
@@ -26,7 +26,7 @@ function assess(stream: StreamStatus, { runs = RUNS, deployed = NaN, down = "" }
     environment,
     reports,
     { nomad: { value: { servers: [], nodes, jobs: [] } } },
-    commandHints(environment),
+    createCommandHints(environment),
     NOW,
   );
 }
@@ -40,7 +40,7 @@ test("a healthy stream has a range, and the lag at the time of its report", () =
   });
 });
 
-test.each<[string, ContinuousBackup, RegExp, number]>([
+test.each<[string, ContinuousBackupStatus, RegExp, number]>([
   [
     "a lag over maxLag",
     assess({ ...STREAM, until: ago(129), problem: "the disk is full" }),
@@ -64,7 +64,7 @@ test.each<[string, ContinuousBackup, RegExp, number]>([
   expect(found).toMatchObject({ state: "unhealthy", problem: { what: expect.stringMatching(what) }, lagSeconds });
 });
 
-test.each<[string, ContinuousBackup]>([
+test.each<[string, ContinuousBackupStatus]>([
   ["just deployed", assess({}, { deployed: 30 })],
   ["before its first mark", assess({ ...withoutBase(5), until: undefined })],
   ["during its base backup", assess(withoutBase(300))],
@@ -81,6 +81,6 @@ test("says when only the data node is left", () => {
   const stale = { ...STREAM, reportedAt: ago(900), until: ago(902) };
   const found = assess(stale, { down: "server-2" });
   expect(found).toMatchObject({ state: "unhealthy", lagSeconds: 400, singleNode: { node: "server-1" } });
-  expect(continuousBackupRows(found).at(-1)).toEqual(["one app node left", expect.stringContaining("server-1")]);
+  expect(formatContinuousBackupRows(found).at(-1)).toEqual(["one app node left", expect.stringContaining("server-1")]);
   expect(assess(stale, { down: "server-1" }).singleNode).toBeUndefined();
 });

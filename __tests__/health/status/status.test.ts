@@ -2,12 +2,12 @@
 import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
 import { colocated } from "../../environments/colocated";
-import { statusCommand, statusText } from "../../../scripts/health/status/command";
-import { platformSources } from "../../../scripts/health/status/sources";
+import { statusCommand, formatPlatformStatus } from "../../../scripts/health/status/command";
+import { createPlatformStatusClients } from "../../../scripts/health/status/sources";
 import { MissingCredential } from "../../../scripts/systems/credentials";
-import { connect, commandHints } from "../../../scripts/systems/connect";
+import { connect, createCommandHints } from "../../../scripts/systems/connect";
 import { observePlatform, tryQuery } from "../../../scripts/health/status/observation";
-import type { Freshness, Expiry, ObservedJob, ObservedPlatform } from "../../../scripts/health/status/report";
+import type { DataFreshness, ExpiringItem, ObservedJob, ObservedPlatform } from "../../../scripts/health/status/report";
 import { assembleStatus, type PlatformStatus } from "../../../scripts/health/status/status";
 import { leaseCommandHints } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
@@ -21,7 +21,7 @@ import { HALTED, WITHOUT_KILL_SWITCH } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 
 const NOW = new Date("2026-12-22T03:00:00Z");
-const help = commandHints(environment);
+const help = createCommandHints(environment);
 const before = (duration: Duration): Date => new Date(NOW.getTime() - duration.milliseconds);
 
 const leaseWith = (change: Partial<LeaseObservation>): ObservedPlatform["lease"] => ({
@@ -52,13 +52,13 @@ const platform: ObservedPlatform = {
   lease: leaseWith({ unleased: ["process 12"] }),
   expected: { namespace: "gvfx", nomadServers: 1, nodes: ["server-1"], consulServers: 3, jobs: [] },
 };
-const backup: Freshness = {
+const backup: DataFreshness = {
   what: "newest backup",
   since: before(Duration.minutes(12)),
   atMost: Duration.minutes(30),
   help: help.job("gvfx-backup"),
 };
-const certificate: Expiry = {
+const certificate: ExpiringItem = {
   what: "Nomad's certificate on server-1",
   at: new Date(NOW.getTime() + Duration.days(200).milliseconds),
   renewWithin: Duration.days(30),
@@ -93,7 +93,9 @@ test("a healthy platform has no problems, even for a token that cannot see Consu
 
 test("a halt leads the output with its time and reason, and is a problem only while a layer is missing", () => {
   const [complete, partial] = [HALTED, WITHOUT_KILL_SWITCH].map((trading) => status({}, { trading }));
-  expect(statusText(complete).split("\n")[0]).toBe("TRADING IS HALTED since 2026-11-26 03:00:00 UTC: bad fills");
+  expect(formatPlatformStatus(complete).split("\n")[0]).toBe(
+    "TRADING IS HALTED since 2026-11-26 03:00:00 UTC: bad fills",
+  );
   expect([complete.problems, partial.problems]).toEqual([
     [],
     [{ what: expect.stringContaining("the kill switch"), help: "gvfx trading halt" }],
@@ -148,7 +150,7 @@ test("an out-of-memory kill of a task that runs again is shown with the field to
   const oomKills = [{ ...kill, confirmed: true, restarted: true }];
   const allocations = [{ ...allocation, desired: "run", status: "running", oomKills }];
   const jobs = [{ id: kill.job, job: undefined, allocations }];
-  expect(statusText({ ...status(), nomad: { value: { servers: [], nodes: [], jobs } } })).toContain(field);
+  expect(formatPlatformStatus({ ...status(), nomad: { value: { servers: [], nodes: [], jobs } } })).toContain(field);
 });
 
 test("a first backup is no problem until it is due", () => {
@@ -160,7 +162,7 @@ test("a first backup is no problem until it is due", () => {
 
 describe("on three existing machines", () => {
   const env = parseEnvironment("production", colocated);
-  const sources = platformSources(connect(env, { VAULT_CACERT: "/left/over/from/another/project" }));
+  const sources = createPlatformStatusClients(connect(env, { VAULT_CACERT: "/left/over/from/another/project" }));
 
   test("neither the text nor the JSON mentions Vault", () => {
     const { vault: _vault, ...withoutVault } = platform;
@@ -171,9 +173,9 @@ describe("on three existing machines", () => {
       ends: { value: [certificate] },
       claims: { value: [] },
     };
-    const result = assembleStatus("production", withoutVault, commandHints(env), NOW, moments);
+    const result = assembleStatus("production", withoutVault, createCommandHints(env), NOW, moments);
     expect([sources.vault, result.problems, result.unasked]).toEqual([undefined, [], []]);
-    expect(statusText(result) + JSON.stringify(result)).not.toMatch(/vault/i);
+    expect(formatPlatformStatus(result) + JSON.stringify(result)).not.toMatch(/vault/i);
   });
 
   test("every node's Consul server is queried, over plain HTTP", () => {
@@ -245,7 +247,7 @@ test("planted: a missing credential is neither a platform problem nor proof of h
 });
 
 test("without credentials it still queries what needs none, and names the variables for the rest", async () => {
-  const connection = platformSources(connect(environment, {}, () => ""));
+  const connection = createPlatformStatusClients(connect(environment, {}, () => ""));
   expect(() => connection.nomad()).toThrow(/^NOMAD_TOKEN /);
   expect(() => connection.lease()).toThrow(MissingCredential);
   expect(connection.consul().map(({ address }) => address)).toEqual([
@@ -262,7 +264,7 @@ test("an unresponsive system is included in the result", async () => {
     throw new Error("connection refused");
   };
   const connection = {
-    ...platformSources(connect(environment, {}, () => "")),
+    ...createPlatformStatusClients(connect(environment, {}, () => "")),
     nomad: gone,
     consul: gone,
     vault: gone,

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { ZipFile } from "yazl";
 import { parseEnvironment } from "../../../environments/parse";
 import { decrypt, encrypt } from "../../../scripts/keys/kit/age";
-import { unpackKit, type Kit } from "../../../scripts/keys/kit/archive";
+import { unpackKit, type RecoveryKit } from "../../../scripts/keys/kit/archive";
 import { writeKit } from "../../../scripts/keys/kit/create";
 import { restoreFiles } from "../../../scripts/keys/kit/restore-files";
 import { readSecrets, restoreSecrets } from "../../../scripts/keys/kit/secrets";
@@ -19,7 +19,7 @@ const env = parseEnvironment("production", colocated);
 const noEnvironment = (): never => {
   throw new Error("there is no environment file");
 };
-const KIT: Kit = {
+const KIT: RecoveryKit = {
   environment: "production",
   createdAt: NOW.toISOString(),
   files: new Map([

@@ -3,7 +3,7 @@ import { FIRST_GENERATIONS, type Rotation } from "../../../contracts/rotation";
 import type { AclBootstrapClient } from "../../../scripts/keys/rotation/management-token";
 import type { RotationFile } from "../../../scripts/keys/rotation/shared-keys";
 import type { ApplyOptions } from "../../../scripts/systems/terraform/stack";
-import type { Deployer, StackId } from "../../../scripts/systems/terraform/terraform";
+import type { TerraformDeployOperations, StackId } from "../../../scripts/systems/terraform/terraform";
 
 export class FileDouble implements RotationFile {
   readonly path = "environments/example.rotation.json";
@@ -46,7 +46,7 @@ export class NomadDouble implements AclBootstrapClient {
 }
 
 /** Double of the deployed foundation stack, with its key generations and management secret. */
-export class DeployerDouble implements Deployer {
+export class DeployerDouble implements TerraformDeployOperations {
   readonly applies: { readonly stack: StackId; readonly rotation: Rotation; readonly options: ApplyOptions }[] = [];
   deployedRotation: Rotation;
   pending = false;

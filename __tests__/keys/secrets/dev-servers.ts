@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
-import type { Variables } from "../../../scripts/command/io";
+import type { ProcessEnvVariables } from "../../../scripts/command/io";
 import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
 import { parsed } from "../../command/parsed";
 import { freePort } from "../../data/backup/postgres-server";
@@ -16,7 +16,7 @@ export interface DevServer {
   readonly folder: string;
   readonly ca?: string;
   /** Environment variables for the server's own CLI. */
-  readonly variables: Variables;
+  readonly variables: ProcessEnvVariables;
   stop(): Promise<void>;
 }
 

@@ -1,8 +1,8 @@
 import { JOBS, type JobName } from "../../../contracts/services";
-import type { Restarter, ReplicaStatus } from "../../../scripts/keys/secrets/rotate";
+import type { JobRestarter, ReplicaStatus } from "../../../scripts/keys/secrets/rotate";
 
 /** Double of a cluster that replaces a stopped replica, which becomes healthy after a delay. */
-export class JobsDouble implements Restarter {
+export class JobsDouble implements JobRestarter {
   private time = 0;
   private placed = 0;
   readonly stopped: string[] = [];

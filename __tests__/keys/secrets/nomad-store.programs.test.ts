@@ -10,11 +10,11 @@ import type { Environment } from "../../../environments/schema";
 import { pollUntil } from "../../../scripts/command/poll";
 import { rotateSecrets } from "../../../scripts/keys/secrets/rotate";
 import { connect } from "../../../scripts/systems/connect";
-import { adminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
+import { openAdminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
 import { RejectedToken } from "../../../scripts/systems/credentials";
 import { request, requireJson, requireOk, type RequestOptions } from "../../../scripts/systems/http";
 import { NomadClient } from "../../../scripts/systems/nomad/client";
-import { readSecretCommand } from "../../../scripts/systems/secret-store";
+import { buildReadSecretCommand } from "../../../scripts/systems/secret-store";
 import { readSecretValue } from "../../../scripts/systems/secrets";
 import { problem } from "../../command/problem";
 import { colocated } from "../../environments/colocated";
@@ -103,7 +103,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     const before = await get("vars");
     expect((await secrets(["init"])).status).toBe(0);
     expect(await get("vars")).toEqual(before);
-    const [program, ...args] = readSecretCommand(env, "ops/backup", "BACKUP_KEY").split(" ");
+    const [program, ...args] = buildReadSecretCommand(env, "ops/backup", "BACKUP_KEY").split(" ");
     const variables = { PATH: process.env.PATH, ...server.variables, NOMAD_TOKEN: tokens["gvfx-operator"] };
     expect(execFileSync(program, args, { env: variables, encoding: "utf8" }).trim()).toBe(await value("BACKUP_KEY"));
   });
@@ -162,7 +162,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     const needed = ["app/api-token", "app/trading", "data/convex-admin", "ops/alert"];
     expect(await allowed(token, "GET")).toEqual(needed.map(secretVariable));
     expect([await allowed(token, "PUT"), await allowed(token, "DELETE")]).toEqual([[], []]);
-    expect((await adminKeyStore(as("cutover-operator")).read()).key).toBe(await value("CONVEX_ADMIN_KEY"));
+    expect((await openAdminKeyStore(as("cutover-operator")).read()).key).toBe(await value("CONVEX_ADMIN_KEY"));
   });
 
   test("the policies of each job read its own secrets, and no others", async () => {

@@ -1,5 +1,5 @@
 /** Runs the API double in-process, against an in-process exchange double and an in-memory store. */
-import { Exchange } from "../../../lab/doubles/exchange/app";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { ApiDouble } from "../../../lab/doubles/backend/api/app";
 import { RequestTracker } from "../../../lab/doubles/backend/api/request-tracker";
 import { BingxClient } from "../../../lab/doubles/backend/bingx";
@@ -16,7 +16,7 @@ export const MINIMAL_ENV = {
 
 export interface ApiUnderTest {
   readonly store: MemoryStore;
-  readonly exchange: Exchange;
+  readonly exchange: ExchangeDouble;
   /** Training requests that were sent to the RL service. */
   readonly trainings: Record<string, unknown>[];
   readonly log: string[];
@@ -29,7 +29,7 @@ export interface ApiUnderTest {
 }
 
 /** @param shared an exchange that several instances of the api use */
-export function startApi(env: Record<string, string | undefined> = {}, shared?: Exchange): ApiUnderTest {
+export function startApi(env: Record<string, string | undefined> = {}, shared?: ExchangeDouble): ApiUnderTest {
   const settings = readBackendSettings("api", {
     ...MINIMAL_ENV,
     API_TOKEN: "token",
@@ -39,7 +39,7 @@ export function startApi(env: Record<string, string | undefined> = {}, shared?: 
     ...env,
   });
   const store = new MemoryStore();
-  const exchange = shared ?? new Exchange(() => []);
+  const exchange = shared ?? new ExchangeDouble(() => []);
   const trainings: Record<string, unknown>[] = [];
   const log: string[] = [];
   const fetcher = (async (input: string | URL | Request, init?: RequestInit) => {

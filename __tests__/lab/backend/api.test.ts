@@ -1,6 +1,6 @@
 /** Tests the API double's responses to the requests that operations make. */
 import { FEED_NAMES } from "../../../contracts/markets";
-import { Exchange } from "../../../lab/doubles/exchange/app";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { startApi } from "./api-double";
 
 const market = { market: { candles: [{ close: 1 }], lastPrice: 2 } };
@@ -229,7 +229,7 @@ test("training sends the period's candles to the RL service, and returns the res
 
 describe("duplicate requests", () => {
   test("are counted over all instances, at the exchange", async () => {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     const [first, second] = [startApi({}, exchange), startApi({}, exchange)];
     expect((await first.call("POST", "/lab/echo", { body: { id: "load-1" } })).body).toMatchObject({
       id: "load-1",

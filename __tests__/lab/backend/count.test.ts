@@ -3,10 +3,10 @@ import fc from "../../properties";
 import {
   findDuplicateRows,
   findDuplicateRuns,
-  findGaps,
+  findIngestionGaps,
   countMissingCandles,
   countMissingTrades,
-  findOverlaps,
+  findIngestionOverlaps,
   type IngestionRun,
 } from "../../../lab/doubles/backend/ingestion-faults";
 
@@ -25,12 +25,12 @@ const run = (instance: string, from: number, to: number | null, more: Partial<In
 
 test("one worker whose runs follow each other: nothing to count", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("a", 20, null, { last_tick_at: at(25) })];
-  expect([findOverlaps(runs), findDuplicateRuns(runs), findGaps(runs, 1)]).toEqual([[], [], []]);
+  expect([findIngestionOverlaps(runs), findDuplicateRuns(runs), findIngestionGaps(runs, 1)]).toEqual([[], [], []]);
 });
 
 test("two concurrent workers: one overlap that spans all the affected runs, and duplicates", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("b", 7, 17), run("b", 17, 30)];
-  expect(findOverlaps(runs)).toEqual([
+  expect(findIngestionOverlaps(runs)).toEqual([
     { series: "bingx/-/ticker/all pairs", instances: ["a", "b"], from: at(7), to: at(20), ms: 13_000 },
   ]);
   expect(findDuplicateRuns(runs)).toHaveLength(3);
@@ -38,7 +38,7 @@ test("two concurrent workers: one overlap that spans all the affected runs, and 
 
 test("each feed, source and pair is a separate series", () => {
   expect(
-    findOverlaps([
+    findIngestionOverlaps([
       run("a", 0, 10),
       run("b", 5, 15, { feed: "trades" }),
       run("b", 5, 15, { source_id: "manual" }),
@@ -52,16 +52,18 @@ test("a killed worker's run ends at its last progress, even if a later end was w
   const ended = { ...killed, status: "failed", finished_at: at(1800), error_summary: "timeout" };
   for (const left of [killed, ended]) {
     const runs = [left, run("b", 30, 40)];
-    expect(findOverlaps(runs)).toEqual([]);
-    expect(findGaps(runs, 1_000)).toEqual([
+    expect(findIngestionOverlaps(runs)).toEqual([]);
+    expect(findIngestionGaps(runs, 1_000)).toEqual([
       { series: "bingx/-/ticker/all pairs", from: at(4), to: at(30), ms: 26_000, where: "between" },
     ]);
-    expect(findGaps(runs, 26_000)).toEqual([]);
+    expect(findIngestionGaps(runs, 26_000)).toEqual([]);
   }
 });
 
 test("a pause inside a run is a gap as well", () => {
-  expect(findGaps([run("a", 0, 10, { max_pause_ms: 3_000 })], 2_000)).toMatchObject([{ ms: 3_000, where: "inside" }]);
+  expect(findIngestionGaps([run("a", 0, 10, { max_pause_ms: 3_000 })], 2_000)).toMatchObject([
+    { ms: 3_000, where: "inside" },
+  ]);
 });
 
 test("runs that begin at the same instant are duplicates, even with zero duration", () => {
@@ -123,13 +125,13 @@ test("overlaps and gaps match a second-by-second scan", () => {
         ["a", "c"],
         ["b", "c"],
       ]) {
-        const found = findOverlaps(runs).filter(({ instances }) => instances.join() === pair.join());
+        const found = findIngestionOverlaps(runs).filter(({ instances }) => instances.join() === pair.join());
         const covered = seconds.filter((_, s) => found.some(({ from, to }) => from <= at(s) && to > at(s))).length;
         expect(covered).toBe(seconds.filter((who) => pair.every((one) => who.has(one))).length);
       }
       const busy = seconds.flatMap((who, s) => (who.size > 0 ? [s] : []));
       const idle = seconds.filter((who, s) => who.size === 0 && s > busy[0] && s < busy[busy.length - 1]).length;
-      expect(findGaps(runs, 0).reduce((sum, { ms }) => sum + ms / 1000, 0)).toBe(idle);
+      expect(findIngestionGaps(runs, 0).reduce((sum, { ms }) => sum + ms / 1000, 0)).toBe(idle);
     }),
   );
 });

@@ -1,9 +1,9 @@
 /** The doubles' images together: ingestion, orders, faults, as Nomad would run them. */
 import {
   findDuplicateRows,
-  findGaps,
+  findIngestionGaps,
   countMissingTrades,
-  findOverlaps,
+  findIngestionOverlaps,
   type IngestionRun,
 } from "../../../lab/doubles/backend/ingestion-faults";
 import { FEEDS, type Feed } from "../../../contracts/markets";
@@ -141,9 +141,9 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     await eventually(60, async () => {
       const now = await runs();
       expect(new Set(now.map((run) => run.instance)).size).toBe(2);
-      expect(findGaps(now, 4_000).filter(({ where }) => where === "between")).toHaveLength(7);
+      expect(findIngestionGaps(now, 4_000).filter(({ where }) => where === "between")).toHaveLength(7);
     });
-    expect(findOverlaps(await runs())).toEqual([]);
+    expect(findIngestionOverlaps(await runs())).toEqual([]);
     await eventually(40, async () => {
       const missing = Object.values(countMissingTrades(await table<{ pair: string; trade_id: string }>(FEEDS.trades)));
       expect(missing).toEqual(Array(8).fill(0));
@@ -153,7 +153,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
   test("two concurrent workers overlap in every feed, and order books are duplicated", async () => {
     await startWorker("worker-c");
     await eventually(60, async () => {
-      expect(new Set(findOverlaps(await runs()).map(({ series }) => series.split("/")[2]))).toEqual(
+      expect(new Set(findIngestionOverlaps(await runs()).map(({ series }) => series.split("/")[2]))).toEqual(
         new Set(Object.keys(FEEDS)),
       );
       expect(

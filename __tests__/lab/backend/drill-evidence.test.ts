@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PeriodicOrderPlacer } from "../../../lab/doubles/backend/jobs/periodic-orders";
-import { tickFileName, tickFolder, TickLog } from "../../../lab/doubles/backend/jobs/tick-log";
+import { heartbeatLogFileName, heartbeatLogFolder, HeartbeatTickLog } from "../../../lab/doubles/backend/jobs/tick-log";
 import { readBackendSettings, findEnvViolations } from "../../../lab/doubles/backend/settings";
-import { parseTicks } from "../../../scripts/drill/analysis-ticks";
+import { parseHeartbeatTicks } from "../../../scripts/drill/analysis-ticks";
 import { MINIMAL_ENV } from "./api-double";
 
 describe("ticks", () => {
@@ -15,7 +15,7 @@ describe("ticks", () => {
   test("are written to disk at once, in the drill's format; an existing file is appended to", () => {
     let now = 1_000.5;
     const log = () =>
-      new TickLog(
+      new HeartbeatTickLog(
         folder,
         "gvfx-worker",
         "host/7/ab12",
@@ -24,7 +24,7 @@ describe("ticks", () => {
       );
     const first = log();
     first.tick();
-    expect(parseTicks(readFileSync(first.file, "utf8"))).toEqual({
+    expect(parseHeartbeatTicks(readFileSync(first.file, "utf8"))).toEqual({
       ticks: [{ seq: 0, at: 1_000.5, wall: 1_700_000_000_000, instance: "host/7/ab12" }],
       unreadable: [],
     });
@@ -34,22 +34,22 @@ describe("ticks", () => {
     second.tick();
     second.close();
     expect(
-      parseTicks(readFileSync(join(folder, tickFileName("gvfx-worker", "host/7/ab12")), "utf8")).ticks.map(
-        ({ at }) => at,
-      ),
+      parseHeartbeatTicks(
+        readFileSync(join(folder, heartbeatLogFileName("gvfx-worker", "host/7/ab12")), "utf8"),
+      ).ticks.map(({ at }) => at),
     ).toEqual([1_000.5, 1_100.25]);
   });
 
   test("go to the configured location, else to the allocation's shared folder, else nowhere", () => {
-    expect(tickFolder({ LAB_TICK_FOLDER: "/t", NOMAD_ALLOC_DIR: "/alloc" })).toBe("/t");
-    expect(tickFolder({ NOMAD_ALLOC_DIR: "/alloc" })).toBe("/alloc/data");
-    expect(tickFolder({})).toBeUndefined();
+    expect(heartbeatLogFolder({ LAB_TICK_FOLDER: "/t", NOMAD_ALLOC_DIR: "/alloc" })).toBe("/t");
+    expect(heartbeatLogFolder({ NOMAD_ALLOC_DIR: "/alloc" })).toBe("/alloc/data");
+    expect(heartbeatLogFolder({})).toBeUndefined();
   });
 
   test("fail for a missing folder, without ending the worker", () =>
     expect(
       () =>
-        new TickLog(
+        new HeartbeatTickLog(
           join(folder, "none"),
           "",
           "i",

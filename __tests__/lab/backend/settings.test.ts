@@ -6,9 +6,9 @@ import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { readBackendSettings, findEnvViolations, createInstanceName } from "../../../lab/doubles/backend/settings";
 import {
   findPair,
-  pairsBySymbol,
+  groupPairsBySymbol,
   readPairsFromEnv,
-  storedPairs,
+  omitAliasPairs,
   exchangeSymbol,
 } from "../../../lab/doubles/backend/pairs";
 import { MINIMAL_ENV } from "./api-double";
@@ -94,8 +94,8 @@ test("pairs and symbols are the app's", () => {
   ]);
   expect(findPair("btcusdt", ["ETH-USDT", "BTC-USDT"])).toBe("BTC-USDT");
   expect(findPair("Gold-USDT", ["Gold-USDT", "XAUTUSDT"])).toBe("XAUTUSDT");
-  expect(storedPairs(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"])).toEqual(["XAUTUSDT", "PAXGUSDT"]);
-  expect(pairsBySymbol(["Gold-USDT", "XAUTUSDT"])).toEqual(new Map([["XAUT-USDT", ["Gold-USDT", "XAUTUSDT"]]]));
+  expect(omitAliasPairs(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"])).toEqual(["XAUTUSDT", "PAXGUSDT"]);
+  expect(groupPairsBySymbol(["Gold-USDT", "XAUTUSDT"])).toEqual(new Map([["XAUT-USDT", ["Gold-USDT", "XAUTUSDT"]]]));
 });
 
 test("two processes of one container have different names", () => {

@@ -1,10 +1,10 @@
 /** An in-memory Convex with the functions that the backend doubles use. The real protocol is tested with the image. */
 import { randomUUID } from "node:crypto";
-import type { Filter, Row, Store } from "../../../lab/doubles/backend/store";
+import type { Filter, Row, BackendStore } from "../../../lab/doubles/backend/store";
 
 type Table = Record<string, unknown>[];
 
-export class MemoryStore implements Store {
+export class MemoryStore implements BackendStore {
   readonly tables = new Map<string, Table>();
   /** Set to make every call fail. */
   down = false;

@@ -3,17 +3,17 @@ import { FEED_NAMES } from "../../../contracts/markets";
 import {
   findDuplicateRows,
   findDuplicateRuns,
-  findGaps,
-  findOverlaps,
+  findIngestionGaps,
+  findIngestionOverlaps,
   type IngestionRun,
 } from "../../../lab/doubles/backend/ingestion-faults";
-import { Ingestion } from "../../../lab/doubles/backend/jobs/ingestion";
-import { metricsText } from "../../../lab/doubles/backend/jobs/metrics";
-import { RestCycle } from "../../../lab/doubles/backend/jobs/rest-cycle";
-import { subscriptionTopics, StreamReader } from "../../../lab/doubles/backend/jobs/stream";
+import { IngestionWriter } from "../../../lab/doubles/backend/jobs/ingestion";
+import { formatWorkerMetrics } from "../../../lab/doubles/backend/jobs/metrics";
+import { RestFeedPoller } from "../../../lab/doubles/backend/jobs/rest-cycle";
+import { subscriptionTopics, MarketStreamParser } from "../../../lab/doubles/backend/jobs/stream";
 import { BingxClient } from "../../../lab/doubles/backend/bingx";
 import { readBackendSettings } from "../../../lab/doubles/backend/settings";
-import { Exchange } from "../../../lab/doubles/exchange/app";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { parseTopic } from "../../../lab/doubles/exchange/stream";
 import { MINIMAL_ENV } from "./api-double";
 import { MemoryStore } from "./store-double";
@@ -23,8 +23,8 @@ const RUN_TIMEOUT_MS = 30 * 60_000;
 
 /** A worker with its clock, and the exchange's double for REST. */
 class Worker {
-  readonly ingestion: Ingestion;
-  readonly cycle: RestCycle;
+  readonly ingestion: IngestionWriter;
+  readonly cycle: RestFeedPoller;
   readonly log: string[] = [];
   /** If true, rows arrive even when the worker may not poll for them, as they do from the stream. */
   listens = false;
@@ -34,16 +34,16 @@ class Worker {
     instance: string,
     private readonly clock: { now: number },
   ) {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     const fetcher = (async (input: string | URL | Request, init?: RequestInit) =>
       exchange.handle(new Request(input, init), "worker", clock.now)) as typeof fetch;
-    this.cycle = new RestCycle(
+    this.cycle = new RestFeedPoller(
       new BingxClient(settings.exchange, fetcher),
       settings.pairs,
       settings.intervals,
       () => clock.now,
     );
-    this.ingestion = new Ingestion(
+    this.ingestion = new IngestionWriter(
       store,
       instance,
       settings.pairs,
@@ -94,7 +94,7 @@ test("runs cover the time without gaps: one for each feed and ten seconds, with 
   expect(runs).toHaveLength(4 * FEED_NAMES.length);
   expect(runs.filter((run) => run.status === "running")).toHaveLength(FEED_NAMES.length);
   expect(new Set(runs.map((run) => run.instance))).toEqual(new Set(["a"]));
-  expect([findOverlaps(runs), findDuplicateRuns(runs), findGaps(runs, 2_000)]).toEqual([[], [], []]);
+  expect([findIngestionOverlaps(runs), findDuplicateRuns(runs), findIngestionGaps(runs, 2_000)]).toEqual([[], [], []]);
 });
 
 test("a killed worker's runs block the next worker until they are ended; it then fetches the missed trades", async () => {
@@ -108,8 +108,8 @@ test("a killed worker's runs block the next worker until they are ended; it then
   for (const run of store.table("ingestion_runs")) if (run.instance === "a") run.status = "failed";
   await second.run(12);
   const runs = runsOf(store);
-  expect(findOverlaps(runs)).toEqual([]);
-  const found = findGaps(runs, 5_000).filter(({ where }) => where === "between");
+  expect(findIngestionOverlaps(runs)).toEqual([]);
+  const found = findIngestionGaps(runs, 5_000).filter(({ where }) => where === "between");
   expect(found).toHaveLength(FEED_NAMES.length);
   for (const { ms } of found) expect(Math.round(ms / 1_000)).toBe(26);
   const trades = store
@@ -129,9 +129,9 @@ test("a second worker starts no run beside the first one's, and the lab still se
     await first.run(1);
     await second.run(1);
   }
-  expect(findOverlaps(runsOf(store)).map(({ instances, series }) => [series.split("/")[2], instances])).toEqual(
-    expect.arrayContaining(FEED_NAMES.map((feed) => [feed, ["a", "b"]])),
-  );
+  expect(
+    findIngestionOverlaps(runsOf(store)).map(({ instances, series }) => [series.split("/")[2], instances]),
+  ).toEqual(expect.arrayContaining(FEED_NAMES.map((feed) => [feed, ["a", "b"]])));
   expect(findDuplicateRuns(runsOf(store).map((run) => ({ ...run, waiting: undefined })))).toEqual([]);
   expect(findDuplicateRuns(runsOf(store)).length).toBeGreaterThan(0);
 });
@@ -166,13 +166,13 @@ test("a one-minute store outage loses no trade, and no order book is written twi
   expect(new Set(trades).size).toBe(Math.max(...trades) - Math.min(...trades) + 1);
   const books = store.table("bingx_orderbook_snapshots").map((row) => `${String(row.pair)} ${String(row.captured_at)}`);
   expect(new Set(books).size).toBe(books.length);
-  expect(findGaps(runsOf(store), 2_000)).toEqual([]);
+  expect(findIngestionGaps(runsOf(store), 2_000)).toEqual([]);
 });
 
 test("the run fails with an error when the exchange returns nothing", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
-  const ingestion = new Ingestion(
+  const ingestion = new IngestionWriter(
     store,
     "a",
     settings.pairs,
@@ -191,7 +191,7 @@ test("the run fails with an error when the exchange returns nothing", async () =
 });
 
 test("stream messages become rows for every pair of their symbol", () => {
-  const reader = new StreamReader(settings.pairs, (pair) => (pair === "Gold-USDT" ? 4_000 : undefined));
+  const reader = new MarketStreamParser(settings.pairs, (pair) => (pair === "Gold-USDT" ? 4_000 : undefined));
   const now = Date.parse("2026-01-01T00:00:30.500Z");
   const arrived = Object.fromEntries(
     subscriptionTopics(["XAUTUSDT"], ["1m"], 5).map((dataType) => {
@@ -209,7 +209,7 @@ test("two workers that listen to one stream write the very same order books, one
   const clock = clockAt();
   const workers = ["a", "b"].map(
     (name) =>
-      new Ingestion(
+      new IngestionWriter(
         store,
         name,
         settings.pairs,
@@ -219,7 +219,7 @@ test("two workers that listen to one stream write the very same order books, one
         RUN_TIMEOUT_MS,
       ),
   );
-  const reader = new StreamReader(settings.pairs, () => 1);
+  const reader = new MarketStreamParser(settings.pairs, () => 1);
   for (let i = 0; i < 30; i++) {
     clock.now += 100;
     const { feed, rows } = reader.read(JSON.stringify(parseTopic("BTC-USDT@depth5")!.message(clock.now)))!;
@@ -238,7 +238,7 @@ test("two workers that listen to one stream write the very same order books, one
 test("metrics name the process and count what was written", async () => {
   const worker = new Worker(new MemoryStore(), "host/7/ab", clockAt());
   await worker.run(3);
-  const text = metricsText("gvfx_", "host/7/ab", worker.ingestion);
+  const text = formatWorkerMetrics("gvfx_", "host/7/ab", worker.ingestion);
   expect(text).toMatch(/^gvfx_double_worker_info\{instance="host\/7\/ab"\} 1$/m);
   expect(text).toMatch(/^gvfx_double_worker_rows_total\{feed="mark_index"\} [1-9]/m);
 });

@@ -1,6 +1,6 @@
 import { Command } from "commander";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
-import { registerBreak, registerHeal } from "../../../scripts/lab/break/command";
+import { registerBreakCommand, registerHealCommand } from "../../../scripts/lab/break/command";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { breaker, engine, env, freshLab, ledger } from "./break-fixture";
@@ -18,8 +18,8 @@ describe("the commands", () => {
       write: (text: string) => void lines.push(text),
       breaker: () => breaker(),
     };
-    registerBreak(root, () => env, io);
-    registerHeal(root, () => env, io);
+    registerBreakCommand(root, () => env, io);
+    registerHealCommand(root, () => env, io);
     root.commands.forEach((sub) => sub.exitOverride().configureOutput({ writeErr: () => undefined }));
     return (...args: string[]) => parsed(root, args, (text) => void complaints.push(text));
   };

@@ -6,15 +6,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../../environments/load";
-import { FaultInjector, type JobControl } from "../../../scripts/lab/break/fault-injector";
+import { FaultInjector, type NomadJobOperations } from "../../../scripts/lab/break/fault-injector";
 import { FaultLedger } from "../../../scripts/lab/break/ledger";
-import { labMachines } from "../../../scripts/systems/lab/machines";
+import { listLabMachines } from "../../../scripts/systems/lab/machines";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
 import { EngineDouble } from "./engine-double";
 
 export const env = loadEnvironment("lab");
 export const lab = env.lab!;
-export const machines = labMachines(env, lab);
+export const machines = listLabMachines(env, lab);
 
 export let folder: string;
 export let engine: EngineDouble;
@@ -35,7 +35,7 @@ export const allocation = (job: string, node: string, id: string): NomadAllocati
     { name: "roles", state: "dead", failed: false, restarts: 0, lastEvent: "" },
   ],
 });
-export const jobs: JobControl = {
+export const jobs: NomadJobOperations = {
   allocations: async () => [
     allocation("gvfx-api", "server-1", "aaaaaaaa-1"),
     allocation("gvfx-api", "server-2", "bbbbbbbb-2"),
@@ -43,7 +43,7 @@ export const jobs: JobControl = {
   ],
   restartAllocation: async (id) => void restarted.push(id),
 };
-export const breaker = (control: JobControl | undefined = jobs) =>
+export const breaker = (control: NomadJobOperations | undefined = jobs) =>
   new FaultInjector({ engine, machines, network: lab.network.name, toolImage: lab.images.node, jobs: control, ledger });
 
 /** Recreates the lab before each test. Call it at the top of a test file. */

@@ -2,7 +2,11 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { Duration } from "../../../contracts/units";
 import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
 import { FaultLedger } from "../../../scripts/lab/break/ledger";
-import { partitionScript, blockNomadPeersScript, removeChainScript } from "../../../scripts/lab/break/network";
+import {
+  buildPartitionScript,
+  buildBlockNomadPeersScript,
+  buildRemoveChainScript,
+} from "../../../scripts/lab/break/network";
 import { resolveFaultTargets } from "../../../scripts/lab/break/targets";
 import { breaker, engine, freshLab, ledger, machines, replaceEngine, restarted } from "./break-fixture";
 import { EngineDouble } from "./engine-double";
@@ -195,7 +199,7 @@ describe("the network", () => {
   });
 
   test("of a partitioned machine admits the gateway before anything is dropped", () => {
-    const rules = partitionScript(network)
+    const rules = buildPartitionScript(network)
       .split("\n")
       .filter((line) => line.includes(" -A "));
     expect(rules).toEqual([
@@ -213,7 +217,7 @@ describe("the network", () => {
       ["quorum", "server-2", "nomad-servers"],
       ["quorum", "witness", "nomad-servers"],
     ]);
-    const rules = blockNomadPeersScript(network, ["100.127.0.12", "100.127.0.13"])
+    const rules = buildBlockNomadPeersScript(network, ["100.127.0.12", "100.127.0.13"])
       .split("\n")
       .filter((line) => line.includes(" -A "));
     expect(rules).toHaveLength(16);
@@ -221,7 +225,7 @@ describe("the network", () => {
       expect(rule).toMatch(/-[sd] 100\.127\.0\.1[23] -p (tcp|udp) --[sd]port 4647:4648 -j DROP$/);
     await breaker().heal({ names: ["nomad-servers"] });
     expect(ledger.read()).toEqual([]);
-    expect(engine.calls.filter((call) => call.includes(removeChainScript("GVFX-QUORUM")))).toHaveLength(3);
+    expect(engine.calls.filter((call) => call.includes(buildRemoveChainScript("GVFX-QUORUM")))).toHaveLength(3);
   });
 
   test("can be slowed only if the kernel supports it, and the error gives a fix", async () => {

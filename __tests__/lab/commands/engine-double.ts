@@ -1,12 +1,12 @@
-import { Engine, type ContainerState, type EngineResponse } from "../../../scripts/systems/docker";
+import { DockerClient, type ContainerState, type DockerCommandResult } from "../../../scripts/systems/docker";
 
-const ok = (output = ""): EngineResponse => ({ status: 0, output, stderr: "" });
+const ok = (output = ""): DockerCommandResult => ({ status: 0, output, stderr: "" });
 
 /** A double of the container engine that keeps containers in memory and records every call. */
-export class EngineDouble extends Engine {
+export class EngineDouble extends DockerClient {
   readonly calls: string[] = [];
   /** Responses that override the double's own, keyed by the prefix of the call. */
-  readonly answers = new Map<string, EngineResponse>();
+  readonly answers = new Map<string, DockerCommandResult>();
   private readonly containers = new Map<string, ContainerState>();
   private readonly inner = new Map<string, EngineDouble>();
 
@@ -48,7 +48,7 @@ export class EngineDouble extends Engine {
     return this;
   }
 
-  override async call(args: readonly string[]): Promise<EngineResponse> {
+  override async call(args: readonly string[]): Promise<DockerCommandResult> {
     const line = args.join(" ");
     this.calls.push(line);
     for (const [start, answer] of this.answers) if (line.startsWith(start)) return answer;
@@ -75,7 +75,7 @@ export class EngineDouble extends Engine {
     return ok(name);
   }
 
-  private inspectAll(names: readonly string[]): EngineResponse {
+  private inspectAll(names: readonly string[]): DockerCommandResult {
     const found = names.flatMap((name) => this.containers.get(name) ?? []);
     const output = JSON.stringify(
       found.map((it) => ({

@@ -5,11 +5,16 @@ import fc from "../../properties";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
-import { registerLoad } from "../../../scripts/lab/load/command";
+import { registerLoadCommand } from "../../../scripts/lab/load/command";
 import { Duration } from "../../../contracts/units";
 import { parseRatio } from "../../../scripts/command/options";
-import { isInShare, startLoad } from "../../../scripts/lab/load/generator";
-import { LATE_MS, RequestTally, formatLoadResult, type RequestOutcome } from "../../../scripts/lab/load/tally";
+import { isRequestSampled, startLoadTest } from "../../../scripts/lab/load/generator";
+import {
+  LATE_SEND_THRESHOLD_MS,
+  RequestTally,
+  formatLoadResult,
+  type RequestOutcome,
+} from "../../../scripts/lab/load/tally";
 import { percentile } from "../../../scripts/command/collections";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
 
@@ -56,8 +61,8 @@ describe("counting", () => {
 
   test("a request is late only when it exceeds the limit", () => {
     const tally = new RequestTally("r", 200);
-    tally.add(outcome(0, { dueMs: 0, sentMs: LATE_MS }));
-    tally.add(outcome(1, { dueMs: 0, sentMs: LATE_MS + 1 }));
+    tally.add(outcome(0, { dueMs: 0, sentMs: LATE_SEND_THRESHOLD_MS }));
+    tally.add(outcome(1, { dueMs: 0, sentMs: LATE_SEND_THRESHOLD_MS + 1 }));
     expect(tally.result(1).late).toBe(1);
   });
 
@@ -90,7 +95,7 @@ describe("counting", () => {
   });
 
   test("a share is spread evenly", () => {
-    const writes = Array.from({ length: 1_000 }, (_, n) => isInShare(n, 0.3));
+    const writes = Array.from({ length: 1_000 }, (_, n) => isRequestSampled(n, 0.3));
     expect(writes.filter(Boolean)).toHaveLength(300);
     for (let n = 0; n + 10 <= 1_000; n += 10) expect(writes.slice(n, n + 10).filter(Boolean)).toHaveLength(3);
     expect([parseRatio("30%"), parseRatio("0.3"), parseRatio("0")]).toEqual([0.3, 0.3, 0]);
@@ -131,7 +136,7 @@ describe("against a server", () => {
     let connections = 0;
     server.on("connection", () => connections++);
     answer = (_request, response) => response.end("{}");
-    const { done, run } = startLoad({
+    const { done, run } = startLoadTest({
       url,
       rate: 200,
       duration: Duration.seconds(1),
@@ -162,7 +167,7 @@ describe("against a server", () => {
     answer = (_request, response) => response.end("{}");
     const written: string[] = [];
     const command = declareExitCodes(new Command("lab"), { onError: 1 });
-    registerLoad(command, () => loadEnvironment("lab"), { write: (text) => void written.push(text) });
+    registerLoadCommand(command, () => loadEnvironment("lab"), { write: (text) => void written.push(text) });
     const args = ["--url", url, "--rate", "50", "--seconds", "0.2", "--post", "30%"];
     await parsed(command, ["load", ...args], (text) => void written.push(text));
     const status = process.exitCode;
@@ -177,7 +182,7 @@ describe("against a server", () => {
 
   test("keeps sending while no response arrives", async () => {
     answer = () => undefined;
-    const result = await startLoad({ url, rate: 100, duration: Duration.ms(500), timeout: Duration.ms(300) }).done;
+    const result = await startLoadTest({ url, rate: 100, duration: Duration.ms(500), timeout: Duration.ms(300) }).done;
     expect(result).toMatchObject({ sent: 50, ok: 0, byKind: { timeout: 50 } });
     expect(result.seconds).toBeLessThan(5);
   });
@@ -186,7 +191,7 @@ describe("against a server", () => {
     let n = 0;
     answer = (request, response) =>
       n++ % 2 === 0 ? response.writeHead(503).end("no server") : request.socket.destroy();
-    const result = await startLoad({
+    const result = await startLoadTest({
       url,
       rate: 100,
       duration: Duration.ms(200),
@@ -200,7 +205,7 @@ describe("against a server", () => {
   test("a signal ends the load, and requests in flight are counted", async () => {
     answer = (_request, response) => void setTimeout(() => response.end(), 50);
     const stop = new AbortController();
-    const { done, currentResult: soFar } = startLoad({ url, rate: 100, signal: stop.signal });
+    const { done, currentResult: soFar } = startLoadTest({ url, rate: 100, signal: stop.signal });
     while (soFar().sent < 5) await new Promise((resolve) => setTimeout(resolve, 10));
     stop.abort();
     const result = await done;
@@ -209,7 +214,7 @@ describe("against a server", () => {
   });
 
   test("an address with no listener counts as failed connections", async () => {
-    const result = await startLoad({ url: "http://127.0.0.1:1", rate: 50, duration: Duration.ms(100) }).done;
+    const result = await startLoadTest({ url: "http://127.0.0.1:1", rate: 50, duration: Duration.ms(100) }).done;
     expect(result).toMatchObject({ sent: 5, byKind: { connection: 5 } });
     expect(result.firstFailures[0].detail).toContain("ECONNREFUSED");
   });

@@ -7,27 +7,27 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { LabAccess } from "../../../scripts/systems/lab/credentials";
-import { Engine, EngineError } from "../../../scripts/systems/docker";
-import { dockerExecArguments, registerExec } from "../../../scripts/lab/exec";
-import { registerLogs, writeLogs } from "../../../scripts/lab/logs";
-import { registerOpen } from "../../../scripts/lab/open";
-import { labMachines } from "../../../scripts/systems/lab/machines";
-import { formatPublishedEndpoints, shellExports } from "../../../scripts/systems/lab/endpoints";
+import { DockerClient, DockerError } from "../../../scripts/systems/docker";
+import { dockerExecArguments, registerExecCommand } from "../../../scripts/lab/exec";
+import { registerLogsCommand, printLabLogs } from "../../../scripts/lab/logs";
+import { registerOpenCommand } from "../../../scripts/lab/open";
+import { listLabMachines } from "../../../scripts/systems/lab/machines";
+import { formatPublishedEndpoints, formatLabShellExports } from "../../../scripts/systems/lab/endpoints";
 import type { NomadAllocation, NomadClient } from "../../../scripts/systems/nomad/client";
 
 const env = loadEnvironment("lab");
 const lab = env.lab!;
-const machines = labMachines(env, lab);
+const machines = listLabMachines(env, lab);
 let folder: string;
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-look-"))));
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Returns an engine whose CLI is replaced by a shell script. */
-function engineOf(script: string): Engine {
+function engineOf(script: string): DockerClient {
   const program = join(folder, "docker");
   writeFileSync(program, `#!/bin/sh\n${script}\n`);
   chmodSync(program, 0o755);
-  return new Engine([program]);
+  return new DockerClient([program]);
 }
 
 const allocation = (id: string, node: string, more: Partial<NomadAllocation> = {}): NomadAllocation => ({
@@ -62,10 +62,10 @@ async function transcript(
 }
 
 describe("the engine", () => {
-  const reason = (engine: Engine) =>
+  const reason = (engine: DockerClient) =>
     engine.text(["ps"]).then(
       () => "none",
-      (error: EngineError) => [error.reason, error.message],
+      (error: DockerError) => [error.reason, error.message],
     );
 
   test.each([
@@ -88,7 +88,7 @@ describe("the engine", () => {
   });
 
   test("whose program is missing says what to install", async () => {
-    expect(await reason(new Engine(["no-such-program-at-all"]))).toEqual([
+    expect(await reason(new DockerClient(["no-such-program-at-all"]))).toEqual([
       "no-program",
       expect.stringContaining(" no-such-program-at-all "),
     ]);
@@ -121,10 +121,10 @@ describe("the engine", () => {
 });
 
 describe("logs", () => {
-  const write = async (name: string, options: object, engine: Engine, nomad?: Partial<NomadClient>) => {
+  const write = async (name: string, options: object, engine: DockerClient, nomad?: Partial<NomadClient>) => {
     const lines: string[] = [];
     const sources = { engine, nomad: () => nomad as NomadClient | undefined };
-    await writeLogs(env, name, { follow: false, tail: 7, ...options }, (line) => void lines.push(line), sources);
+    await printLabLogs(env, name, { follow: false, tail: 7, ...options }, (line) => void lines.push(line), sources);
     return lines;
   };
   const echo = () => engineOf('echo "$@"');
@@ -174,7 +174,7 @@ describe("logs", () => {
     };
     const sources = { engine: echo(), nomad: () => client as Partial<NomadClient> as NomadClient };
     await transcript(["logs", "gvfx-api", "--tail", "1"], (command, environment, said) =>
-      registerLogs(command, environment, { ...said, sources }),
+      registerLogsCommand(command, environment, { ...said, sources }),
     );
     expect(asked).toEqual(["dddddddd-new stdout", "dddddddd-new stderr"]);
   });
@@ -190,7 +190,10 @@ describe("logs", () => {
     transcript(
       ["logs", ...args],
       (command, environment, said) =>
-        registerLogs(command, environment, { ...said, sources: { engine: engineOf("exit 1"), nomad: () => nomad } }),
+        registerLogsCommand(command, environment, {
+          ...said,
+          sources: { engine: engineOf("exit 1"), nomad: () => nomad },
+        }),
       scene,
     ),
   );
@@ -218,7 +221,7 @@ describe("exec", () => {
     transcript(
       ["exec", ...named, "--", "ls"],
       (command, environment, said) =>
-        registerExec(command, environment, { ...said, allocations: async () => allocations }),
+        registerExecCommand(command, environment, { ...said, allocations: async () => allocations }),
       scene,
     ),
   );
@@ -242,7 +245,7 @@ describe("open", () => {
     const sources = { access: () => of, writeCaFile: (name: string) => `/${name}.pem`, writeSsh: () => ["-i", "id"] };
     return transcript(
       ["open", ...args],
-      (command, environment, said) => registerOpen(command, environment, { ...said, sources }),
+      (command, environment, said) => registerOpenCommand(command, environment, { ...said, sources }),
       scene,
     );
   };
@@ -260,13 +263,13 @@ describe("open", () => {
 
   test("before foundation is deployed there is no Nomad to log in to", async () => {
     await opens({ ...access, nomad: undefined }, ["--tokens"], "before foundation is deployed");
-    expect(shellExports(env, { ...access, nomad: undefined }, { ...ca, nomad: undefined }, () => "key")).not.toContain(
-      "NOMAD",
-    );
+    expect(
+      formatLabShellExports(env, { ...access, nomad: undefined }, { ...ca, nomad: undefined }, () => "key"),
+    ).not.toContain("NOMAD");
   });
 
   test("exports what the programs read, quoted for a shell", () => {
-    const exports = shellExports(env, access, ca, () => "key");
+    const exports = formatLabShellExports(env, access, ca, () => "key");
     expect(exports.split("\n")).toEqual(
       expect.arrayContaining([
         "export NOMAD_ADDR='https://127.0.0.1:14646'",

@@ -5,15 +5,15 @@ import { expectTranscript } from "../../command/transcript";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { LoadResult } from "../../../scripts/lab/load/tally";
-import { registerOutages } from "../../../scripts/lab/outages/command";
+import { registerOutagesCommand } from "../../../scripts/lab/outages/command";
 import {
   formatOutageTable,
-  hasOutagePassed,
-  runOutage,
-  type Outage,
-  type OutageOperations,
+  hasOutageTestPassed,
+  runOutageTest,
+  type OutageTarget,
+  type OutageTestOperations,
 } from "../../../scripts/lab/outages/outage";
-import { parseGoDurationMs, lastTemplateRetry } from "../../../scripts/lab/outages/template-retries";
+import { parseGoDurationMs, findLastTemplateRetryTime } from "../../../scripts/lab/outages/template-retries";
 import type { LabStatus } from "../../../scripts/lab/status/report";
 
 const env = loadEnvironment("lab");
@@ -32,7 +32,7 @@ const load: LoadResult = {
 };
 
 /** A lab double whose time passes only during a wait. Times are in seconds since its start. */
-class LabDouble implements OutageOperations {
+class LabDouble implements OutageTestOperations {
   seconds = 0;
   readonly events: string[] = [];
   readonly lines: string[] = [];
@@ -57,11 +57,11 @@ class LabDouble implements OutageOperations {
   readonly lastTemplateRetry = async () => (this.retryUntil === undefined ? undefined : this.retryUntil * 1_000);
   readonly traffic = (signal: AbortSignal) =>
     new Promise<LoadResult[]>((done) => signal.addEventListener("abort", () => done([load, load])));
-  readonly startOutage = async (outage: Outage) => {
+  readonly startOutage = async (outage: OutageTarget) => {
     this.away = true;
     this.events.push(`away ${outage} ${this.seconds}`);
   };
-  readonly endOutage = async (outage: Outage) => {
+  readonly endOutage = async (outage: OutageTarget) => {
     this.away = false;
     this.events.push(`back ${outage} ${this.seconds}`);
   };
@@ -69,7 +69,7 @@ class LabDouble implements OutageOperations {
 
 test("passes when nothing restarted and the lab is healthy afterwards, and reports the failed requests", async () => {
   const lab = new LabDouble();
-  const result = await runOutage("consul", Duration.minutes(10), lab);
+  const result = await runOutageTest("consul", Duration.minutes(10), lab);
   expect(lab.events).toEqual(["away consul 0", "back consul 600"]);
   expect(result).toMatchObject({
     minutes: 10,
@@ -79,51 +79,51 @@ test("passes when nothing restarted and the lab is healthy afterwards, and repor
     secondsUntilWell: 0,
     problems: [],
   });
-  expect(hasOutagePassed(result)).toBe(true);
+  expect(hasOutageTestPassed(result)).toBe(true);
 });
 
 test("a restarted task is reported with the time, and the outage continues", async () => {
   const lab = new LabDouble();
   lab.restartsAt = 300;
-  const result = await runOutage("openbao", Duration.minutes(10), lab);
+  const result = await runOutageTest("openbao", Duration.minutes(10), lab);
   expect(result.restarted).toEqual([{ task: "gvfx-worker on server-2: worker", afterSeconds: 300 }]);
   expect(lab.events.at(-1)).toBe("back openbao 600");
-  expect(hasOutagePassed(result)).toBe(false);
+  expect(hasOutageTestPassed(result)).toBe(false);
 });
 
 test("a task that restarts only after the heal counts too", async () => {
   const lab = new LabDouble();
   lab.restartsAt = 605;
-  expect(hasOutagePassed(await runOutage("openbao", Duration.minutes(10), lab))).toBe(false);
+  expect(hasOutageTestPassed(await runOutageTest("openbao", Duration.minutes(10), lab))).toBe(false);
 });
 
 test("the lab must stay healthy: a relapse restarts the clock", async () => {
   const lab = new LabDouble();
   lab.well = (seconds) => seconds === 0 || (seconds >= 603 && seconds < 608) || seconds >= 620;
-  expect((await runOutage("nomad-servers", Duration.minutes(10), lab)).secondsUntilWell).toBe(20);
+  expect((await runOutageTest("nomad-servers", Duration.minutes(10), lab)).secondsUntilWell).toBe(20);
 });
 
 test("templates that wait for another attempt are not rendered yet", async () => {
   const lab = new LabDouble();
   lab.retryUntil = 650;
-  const result = await runOutage("openbao", Duration.minutes(10), lab);
+  const result = await runOutageTest("openbao", Duration.minutes(10), lab);
   expect(result.secondsUntilWell).toBe(50);
-  expect(hasOutagePassed(result)).toBe(true);
+  expect(hasOutageTestPassed(result)).toBe(true);
 });
 
 test("a lab that is not healthy within three minutes fails, and its problems are listed", async () => {
   const lab = new LabDouble();
   lab.well = (seconds) => seconds === 0;
-  const result = await runOutage("consul", Duration.minutes(1), lab);
+  const result = await runOutageTest("consul", Duration.minutes(1), lab);
   expect(result).toMatchObject({ secondsUntilWell: undefined, problems: ["gvfx-api: 1 of 2 healthy"] });
-  expect(hasOutagePassed(result)).toBe(false);
+  expect(hasOutageTestPassed(result)).toBe(false);
   expect(formatOutageTable([result])).toContain("| consul | 1.0 | 0 of 2 | 2 of 20 | not within 180 |");
 });
 
 test("a lab that is unhealthy beforehand is left alone", async () => {
   const lab = new LabDouble();
   lab.well = () => false;
-  await expect(runOutage("consul", Duration.minutes(1), lab)).rejects.toThrow(
+  await expect(runOutageTest("consul", Duration.minutes(1), lab)).rejects.toThrow(
     /: gvfx-api: 1 of 2 healthy\.\nFix: .* lab status$/,
   );
   expect(lab.events).toEqual([]);
@@ -131,18 +131,18 @@ test("a lab that is unhealthy beforehand is left alone", async () => {
 
 test("a stopped service is restored after a failure or an operator's interrupt", async () => {
   const lab = Object.assign(new LabDouble(), { running: async () => Promise.reject(new Error("no engine")) });
-  await expect(runOutage("consul", Duration.minutes(1), lab)).rejects.toThrow("no engine");
+  await expect(runOutageTest("consul", Duration.minutes(1), lab)).rejects.toThrow("no engine");
   expect(lab.events.at(-1)).toMatch("back consul");
   const interrupted = new LabDouble();
   const stop = new AbortController();
-  const result = await runOutage(
+  const result = await runOutageTest(
     "consul",
     Duration.minutes(10),
     Object.assign(interrupted, { wait: async () => (interrupted.seconds++, stop.abort()) }),
     stop.signal,
   );
   expect(interrupted.events).toEqual(["away consul 0", "back consul 1"]);
-  expect(hasOutagePassed(result)).toBe(false);
+  expect(hasOutageTestPassed(result)).toBe(false);
 });
 
 describe("templates", () => {
@@ -150,7 +150,7 @@ describe("templates", () => {
     `2026-11-24T${time}+0000 server-1 nomad: 2026-11-24T${time}.123Z [WARN]  agent: ${text}`;
   test("wait until the last attempt that the agent announced", () => {
     expect(
-      lastTemplateRetry([
+      findLastTemplateRetryTime([
         line(
           "21:00:00",
           '(view) vault.read(kv/data/app): vault.read(kv/data/app): dial tcp: connection refused (retry attempt 7 after "16s")',
@@ -159,7 +159,7 @@ describe("templates", () => {
         line("21:09:00", "something else"),
       ]),
     ).toBe(Date.parse("2026-11-24T21:01:05Z"));
-    expect(lastTemplateRetry(["", "something else"])).toBeUndefined();
+    expect(findLastTemplateRetryTime(["", "something else"])).toBeUndefined();
   });
   test("durations are read as Go prints them", () => {
     expect(["1m0s", "250ms", "1.5s", "1h2m3s"].map(parseGoDurationMs)).toEqual([60_000, 250, 1_500, 3_723_000]);
@@ -168,10 +168,10 @@ describe("templates", () => {
 
 describe("the command", () => {
   afterEach(() => void (process.exitCode = undefined));
-  const run = async (lab: OutageOperations, ...args: string[]) => {
+  const run = async (lab: OutageTestOperations, ...args: string[]) => {
     const lines: string[] = [];
     const root = declareExitCodes(new Command("lab"), { onError: 1 });
-    registerOutages(root, () => env, {
+    registerOutagesCommand(root, () => env, {
       write: (text) => void lines.push(text),
       sources: async (_env, _lab, write) => Object.assign(lab, { write }),
     });

@@ -4,7 +4,7 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { FaultRecord } from "../../../scripts/lab/break/ledger";
-import { registerStatus } from "../../../scripts/lab/status/command";
+import { registerLabStatusCommand } from "../../../scripts/lab/status/command";
 import type { NomadAllocation, NomadJob } from "../../../scripts/systems/nomad/client";
 import { jobStatus } from "../../../scripts/health/status/report";
 import { deriveLabStatus, type LabObservation } from "../../../scripts/lab/status/report";
@@ -282,7 +282,7 @@ describe("the command", () => {
   const run = async (seen: LabObservation, ...args: string[]) => {
     const lines: string[] = [];
     const root = declareExitCodes(new Command("lab"), { onError: 1 });
-    registerStatus(root, () => env, {
+    registerLabStatusCommand(root, () => env, {
       write: (text) => void lines.push(text),
       collect: async () => deriveLabStatus(seen),
     });

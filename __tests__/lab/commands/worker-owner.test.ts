@@ -1,8 +1,8 @@
 import { connect } from "../../../scripts/systems/connect";
 import { loadEnvironment } from "../../../environments/load";
 import { Duration } from "../../../contracts/units";
-import { leaseAccess, leaseCommandHints } from "../../../scripts/worker/lease-access";
-import type { Side } from "../../../scripts/systems/sides";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
+import type { CutoverSide } from "../../../scripts/systems/sides";
 import { handOverWorkerOnce } from "../../../scripts/lab/worker-owner";
 import { problem } from "../../command/problem";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
@@ -22,8 +22,8 @@ beforeEach(async () => {
 afterEach(() => consul.close());
 
 /** Runs the worker-owner step of `lab up`. At each wait, Nomad's worker checks the owner, as the real one does. */
-function up(choice?: Side, looks = true): Promise<string> {
-  const { sources } = leaseAccess(
+function up(choice?: CutoverSide, looks = true): Promise<string> {
+  const { sources } = createWorkerLeaseClients(
     connect(environment, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   let time = 0;

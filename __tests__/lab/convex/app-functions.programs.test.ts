@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
-import type { Fields } from "../../../lab/doubles/convex/values/value";
+import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { CALLS, played } from "./app-functions";
 import { MemoryStore } from "./memory-store";
@@ -68,7 +68,7 @@ const steady = (answers: unknown): unknown =>
 describeUnless(checkout ? undefined : "GVFX_APP_SOURCE names no checkout of the app", "the app's own functions", () => {
   test("return the same results as the double's", async () => {
     const store = new MemoryStore();
-    const ours = await played(async ([, path, args]) => store.call(path, args as Fields));
+    const ours = await played(async ([, path, args]) => store.call(path, args as ConvexObject));
     const theirs = await answersOfTheApp(join(resolve(checkout!), "convex"));
     const pairs = CALLS.map(([, path], index) => [`${index} ${path}`, steady(ours[index] ?? null)]);
     expect(pairs).toEqual(CALLS.map(([, path], index) => [`${index} ${path}`, steady(theirs[index] ?? null)]));

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { splitLines, readDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
+import { splitLines, readCentralDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
 import { Backend, describeWithContainers, docker, removeAll, startStores, until } from "./containers";
 
 // The image build, the two databases and the CLI have their own timeouts. Jest's must not expire first on a busy
@@ -13,7 +13,7 @@ async function snapshotOf(path: string): Promise<Record<string, string[]>> {
   const bytes = readFileSync(path);
   const file = { size: bytes.length, read: async (start: number, end: number) => bytes.subarray(start, end) };
   const content: Record<string, string[]> = {};
-  for (const entry of await readDirectory(file)) {
+  for (const entry of await readCentralDirectory(file)) {
     if (entry.path === "README.md") continue;
     content[entry.path] = [];
     for await (const line of splitLines(readEntry(file, entry))) content[entry.path].push(line);

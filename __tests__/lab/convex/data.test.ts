@@ -1,15 +1,15 @@
-import type { Fields } from "../../../lab/doubles/convex/values/value";
+import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { MemoryStore } from "./memory-store";
 
 let store: MemoryStore;
-const write = (args: Fields) =>
-  store.call("data:write", { table: "ops_alerts", ...args }) as Promise<{ data: Fields[]; count: number }>;
-const query = (args: Fields = {}) =>
+const write = (args: ConvexObject) =>
+  store.call("data:write", { table: "ops_alerts", ...args }) as Promise<{ data: ConvexObject[]; count: number }>;
+const query = (args: ConvexObject = {}) =>
   store.call("data:query", { table: "ops_alerts", filters: [], ...args }) as Promise<{
-    data: Fields[];
+    data: ConvexObject[];
     count?: number;
   }>;
-const values = async (args: Fields = {}) => (await query(args)).data.map((row) => row.value);
+const values = async (args: ConvexObject = {}) => (await query(args)).data.map((row) => row.value);
 
 beforeEach(async () => {
   store = new MemoryStore();
@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 
 describe("data:query", () => {
-  test.each<[string, Fields, unknown[]]>([
+  test.each<[string, ConvexObject, unknown[]]>([
     ["eq", { field: "value", op: "eq", value: 1 }, [1]],
     ["in", { field: "value", op: "in", value: [1, 2] }, [1, 2]],
     ["gte", { field: "value", op: "gte", value: 2 }, [2]],

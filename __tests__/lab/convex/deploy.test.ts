@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { brotliCompressSync } from "node:zlib";
-import { Deployments, type PushedModule, type PushRequest } from "../../../lab/doubles/convex/deploy/deployments";
+import { DeploymentStore, type PushedModule, type PushRequest } from "../../../lab/doubles/convex/deploy/deployments";
 import { EnvironmentVariables } from "../../../lab/doubles/convex/deploy/environment";
 import { parseSchemaSource, diffIndexes } from "../../../lab/doubles/convex/deploy/schema-parser";
 import { FunctionRunner } from "../../../lab/doubles/convex/http/calls";
-import { deployRoutes } from "../../../lab/doubles/convex/http/deploy";
+import { createDeployRoutes } from "../../../lab/doubles/convex/http/deploy";
 import type { DocumentStore } from "../../../lab/doubles/convex/store/store";
 import { MemoryFacts } from "./memory-facts";
 
@@ -69,14 +69,14 @@ describe("a schema's text", () => {
 describe("deployments", () => {
   test("a push takes effect when it is finished, and survives a restart", async () => {
     const facts = new MemoryFacts();
-    const deployments = new Deployments(facts);
+    const deployments = new DeploymentStore(facts);
     await deployments.load();
     const { id } = deployments.start(push());
     expect([deployments.latest, deployments.isDeployed("data:query")]).toEqual([undefined, false]);
     expect((await deployments.finish(id, "why")).before).toBeUndefined();
     expect(facts.made).toEqual(["trades", "notes", "runs"]);
 
-    const restarted = new Deployments(facts);
+    const restarted = new DeploymentStore(facts);
     await restarted.load();
     expect(restarted.latest).toMatchObject({
       functions: "convex/",
@@ -96,7 +96,7 @@ describe("deployments", () => {
   });
 
   test("unchanged modules are kept by hash; a hash that is not deployed is refused", async () => {
-    const deployments = new Deployments(new MemoryFacts());
+    const deployments = new DeploymentStore(new MemoryFacts());
     await deployments.finish(deployments.start(push()).id, null);
     const [data] = deployments.latest!.modules;
     const next = deployments.start(push({ changedModules: [pushedModule("new.js")], unchangedModuleHashes: [data] }));
@@ -109,13 +109,13 @@ describe("deployments", () => {
   });
 
   test("components are refused", () => {
-    expect(() => new Deployments(new MemoryFacts()).start({ ...push(), componentDefinitions: [{}] })).toThrow(
+    expect(() => new DeploymentStore(new MemoryFacts()).start({ ...push(), componentDefinitions: [{}] })).toThrow(
       "1 components",
     );
   });
 
   test("where a deployment is required, functions exist only after it", async () => {
-    const deployments = new Deployments(new MemoryFacts());
+    const deployments = new DeploymentStore(new MemoryFacts());
     const store = { query: async (run: (db: object) => Promise<unknown>) => run({}) } as unknown as DocumentStore;
     const caller = new FunctionRunner(store, {} as never, (path) => deployments.isDeployed(path));
     await expect(caller.call("e2e:ping", {})).rejects.toThrow(
@@ -128,8 +128,8 @@ describe("deployments", () => {
 
 describe("the push protocol", () => {
   const facts = new MemoryFacts();
-  const deployments = new Deployments(facts);
-  const route = deployRoutes(
+  const deployments = new DeploymentStore(facts);
+  const route = createDeployRoutes(
     {
       store: facts as unknown as DocumentStore,
       deployments,

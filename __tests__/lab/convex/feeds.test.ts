@@ -1,9 +1,9 @@
 import { FEED_RECORDS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../../../lab/doubles/convex/functions/feeds";
-import type { Fields } from "../../../lab/doubles/convex/values/value";
+import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { MemoryStore } from "./memory-store";
 
-const ticker = (second: number, price: number): Fields => ({
+const ticker = (second: number, price: number): ConvexObject => ({
   pair: "Gold-USDT",
   captured_at: `2026-01-01T00:00:0${second}.000Z`,
   last_price: price,
@@ -29,9 +29,9 @@ describe("upsertBatch", () => {
   test("returns a new row without its id, and a changed row in full; created_at is kept", async () => {
     const [inserted] = (await store.call("bingx_tickers:upsertBatch", {
       rows: [{ ...ticker(1, 1), created_at: "then", updated_at: "then" }],
-    })) as Fields[];
+    })) as ConvexObject[];
     expect(inserted).toEqual({ ...ticker(1, 1), created_at: "then", updated_at: "then" });
-    const [changed] = (await store.call("bingx_tickers:upsertBatch", { rows: [ticker(1, 2)] })) as Fields[];
+    const [changed] = (await store.call("bingx_tickers:upsertBatch", { rows: [ticker(1, 2)] })) as ConvexObject[];
     expect(changed).toMatchObject({ last_price: 2, created_at: "then", _id: expect.any(String) });
     expect(changed.updated_at).not.toBe("then");
   });
@@ -76,7 +76,7 @@ describe("upsertBatch", () => {
     ["a wrong type", { ...ticker(1, 1), last_price: "1" }, "Path: .rows[0].last_price"],
     ["an int64 for a float", { ...ticker(1, 1), last_price: 1n }, "v.number()"],
   ])("refuses %s", async (_what, row, message) => {
-    await expect(store.call("bingx_tickers:upsertBatch", { rows: [row as Fields] })).rejects.toThrow(message);
+    await expect(store.call("bingx_tickers:upsertBatch", { rows: [row as ConvexObject] })).rejects.toThrow(message);
   });
 });
 
@@ -84,8 +84,8 @@ describe("reads", () => {
   beforeEach(() =>
     store.call("bingx_tickers:upsertBatch", { rows: [3, 1, 2].map((second) => ticker(second, second)) }),
   );
-  const prices = async (args: Fields) =>
-    ((await store.call("bingx_tickers:listByRange", { pair: "Gold-USDT", ...args })) as Fields[]).map(
+  const prices = async (args: ConvexObject) =>
+    ((await store.call("bingx_tickers:listByRange", { pair: "Gold-USDT", ...args })) as ConvexObject[]).map(
       (row) => row.last_price,
     );
 

@@ -2,7 +2,7 @@ import fc from "../../properties";
 import { scanCanonicalDocument } from "../../../lab/doubles/convex/values/canonical";
 import { parseImportedDocument } from "../../../lab/doubles/convex/values/document";
 import { parseSnapshotText, toCanonicalText } from "../../../lab/doubles/convex/values/text";
-import type { Value } from "../../../lab/doubles/convex/values/value";
+import type { ConvexValue } from "../../../lab/doubles/convex/values/value";
 
 const head = '"_creationTime":1712345678901.5,"_id":"k1"';
 const read = (members: string, notation?: "uniform" | "legacy") =>
@@ -73,7 +73,7 @@ test.each([
 });
 
 /** Every kind of Convex value. */
-const { value } = fc.letrec<{ value: Value }>((tie) => ({
+const { value } = fc.letrec<{ value: ConvexValue }>((tie) => ({
   value: fc.oneof(
     { maxDepth: 3 },
     fc.constant(null),

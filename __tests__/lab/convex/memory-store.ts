@@ -6,7 +6,7 @@ import {
   patchDocument,
   type StoredDocument,
 } from "../../../lab/doubles/convex/values/document";
-import type { Fields, Value } from "../../../lab/doubles/convex/values/value";
+import type { ConvexObject, ConvexValue } from "../../../lab/doubles/convex/values/value";
 import { findPublicFunction } from "../../../lab/doubles/convex/functions/registry";
 import { validateArguments } from "../../../lab/doubles/convex/functions/validate";
 import type { FileStorage } from "../../../lab/doubles/convex/functions/definition";
@@ -49,13 +49,13 @@ export class MemoryStore implements DocumentWriter {
     return this.of(table).find((document) => document.id === id);
   }
 
-  async insert(table: string, rows: readonly Fields[]): Promise<StoredDocument[]> {
+  async insert(table: string, rows: readonly ConvexObject[]): Promise<StoredDocument[]> {
     const documents = rows.map(newDocument);
     this.of(table).push(...documents);
     return documents;
   }
 
-  async patch(table: string, changes: readonly { document: StoredDocument; fields: Fields }[]): Promise<void> {
+  async patch(table: string, changes: readonly { document: StoredDocument; fields: ConvexObject }[]): Promise<void> {
     for (const { document, fields } of changes)
       this.tables.set(
         table,
@@ -71,14 +71,14 @@ export class MemoryStore implements DocumentWriter {
   }
 
   /** Runs a public function as the backend does, arguments checked. */
-  async call(path: string, args: Fields = {}): Promise<Value> {
+  async call(path: string, args: ConvexObject = {}): Promise<ConvexValue> {
     const found = findPublicFunction(path);
     validateArguments(args, found.args);
     if (found.kind === "action") return found.run(noFiles, args);
     return found.run(this, args, noFiles);
   }
 
-  rows(table: string): Fields[] {
+  rows(table: string): ConvexObject[] {
     return this.of(table).map(parseDocumentFields);
   }
 }

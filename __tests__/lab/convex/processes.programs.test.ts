@@ -1,7 +1,7 @@
 import { createWriteStream, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { splitLines, readDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
+import { splitLines, readCentralDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import { describeWithBun, Process, PROJECT } from "./processes";
 
@@ -46,7 +46,7 @@ async function contentOf(path: string): Promise<Record<string, string[]>> {
   const bytes = readFileSync(path);
   const file = { size: bytes.length, read: async (start: number, end: number) => bytes.subarray(start, end) };
   const content: Record<string, string[]> = {};
-  for (const entry of await readDirectory(file)) {
+  for (const entry of await readCentralDirectory(file)) {
     content[entry.path] = [];
     for await (const line of splitLines(readEntry(file, entry))) content[entry.path].push(line);
   }

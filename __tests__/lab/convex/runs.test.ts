@@ -1,15 +1,15 @@
-import type { Fields } from "../../../lab/doubles/convex/values/value";
+import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { MemoryStore } from "./memory-store";
 
 const ask = { source_type: "bingx", source_id: "Gold-USDT", feed: "ticker", trigger: "schedule" };
 const finish = { status: "succeeded", new_count: 1, updated_count: 2, error_count: 0 };
 
 let store: MemoryStore;
-const start = async (args: Fields = {}) =>
+const start = async (args: ConvexObject = {}) =>
   (await store.call("ingestion_runs:startIfIdle", { ...ask, ...args })) as {
     created: boolean;
     reason: string;
-    run: Fields;
+    run: ConvexObject;
     timed_out_run_id: string | null;
   };
 
@@ -79,8 +79,8 @@ test("list is newest first, by page, and shows no _id", async () => {
       status: "running",
       started_at: `2026-01-0${day}`,
     });
-  const list = async (args: Fields) =>
-    ((await store.call("ingestion_runs:list", args)) as { data: Fields[] }).data.map((run) => run.started_at);
+  const list = async (args: ConvexObject) =>
+    ((await store.call("ingestion_runs:list", args)) as { data: ConvexObject[] }).data.map((run) => run.started_at);
   expect(await list({})).toEqual(["2026-01-03", "2026-01-02", "2026-01-01"]);
   expect(await list({ page: 2, page_size: 2 })).toEqual(["2026-01-01"]);
   expect(await list({ feed: "ticker" })).toEqual(["2026-01-03", "2026-01-02"]);
@@ -90,7 +90,7 @@ test("list is newest first, by page, and shows no _id", async () => {
 });
 
 test("sync runs start, end and are listed by source", async () => {
-  const run = (await store.call("sync_runs:create", { source_id: "s" })) as Fields;
+  const run = (await store.call("sync_runs:create", { source_id: "s" })) as ConvexObject;
   expect(run).toMatchObject({ status: "running", source_id: "s", finished_at: null });
   expect(await store.call("sync_runs:complete", { id: run.id, ...finish })).toMatchObject({ status: "succeeded" });
   expect(await store.call("sync_runs:list", { source_id: "s" })).toMatchObject({ data: [{ id: run.id }], count: null });

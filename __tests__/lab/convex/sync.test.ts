@@ -1,5 +1,5 @@
 import { SyncSession } from "../../../lab/doubles/convex/http/sync";
-import type { Value } from "../../../lab/doubles/convex/values/value";
+import type { ConvexValue } from "../../../lab/doubles/convex/values/value";
 
 interface Sent {
   readonly type: string;
@@ -9,7 +9,7 @@ interface Sent {
   readonly modifications: { type: string; queryId: number; value?: unknown; errorMessage?: string }[];
 }
 
-function client(answer: (path: string, admin: boolean) => Promise<Value>) {
+function client(answer: (path: string, admin: boolean) => Promise<ConvexValue>) {
   const sent: Sent[] = [];
   const session = new SyncSession({
     isAdmin: (key) => key === "right",

@@ -2,16 +2,16 @@ import { parseImportedDocument, newDocument, patchDocument } from "../../../lab/
 import { compareValues } from "../../../lab/doubles/convex/values/order";
 import {
   decodeInt64,
-  decodeWire,
+  decodeWireValue,
   encodeCleanJson,
   encodeInt64,
-  encodeWire,
-  type Value,
+  encodeWireValue,
+  type ConvexValue,
 } from "../../../lab/doubles/convex/values/value";
 import { parseCanonicalText, toCanonicalText } from "../../../lab/doubles/convex/values/text";
 
 describe("the snapshot's text", () => {
-  test.each<[Value, string]>([
+  test.each<[ConvexValue, string]>([
     [1, "1.0"],
     [1n, "1"],
     [-0, "-0.0"],
@@ -93,8 +93,8 @@ describe("the wire format", () => {
 
   test("a plain number is a float, and tagged values are decoded to their types", () => {
     const wire = { n: 1, i: { $integer: "AQAAAAAAAAA=" }, b: { $bytes: "AQI=" }, plain: { $other: "x" } };
-    expect(decodeWire(wire)).toEqual({ n: 1, i: 1n, b: new Uint8Array([1, 2]), plain: { $other: "x" } });
-    expect(encodeWire(decodeWire(wire))).toEqual(wire);
+    expect(decodeWireValue(wire)).toEqual({ n: 1, i: 1n, b: new Uint8Array([1, 2]), plain: { $other: "x" } });
+    expect(encodeWireValue(decodeWireValue(wire))).toEqual(wire);
   });
 
   test("clean JSON has digits for an int64 and base64 for bytes", () => {
@@ -103,7 +103,7 @@ describe("the wire format", () => {
 });
 
 test("values of all types are totally ordered", () => {
-  const ordered: (Value | undefined)[] = [
+  const ordered: (ConvexValue | undefined)[] = [
     undefined,
     null,
     1n,

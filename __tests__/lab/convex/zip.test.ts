@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "./reference-crc";
-import { fileIdFromPath, filePath, tableNameFromPath } from "../../../lab/doubles/convex/transfer/layout";
+import { fileIdFromPath, storedFilePath, tableNameFromPath } from "../../../lab/doubles/convex/transfer/layout";
 import {
   splitLines,
-  readDirectory,
+  readCentralDirectory,
   readEntry,
   type RandomAccessFile,
 } from "../../../lab/doubles/convex/transfer/zip-reader";
@@ -26,7 +26,7 @@ const ranges = (file: Buffer): RandomAccessFile => ({
 
 async function unzipped(file: Buffer): Promise<Record<string, string>> {
   const content: Record<string, string> = {};
-  for (const entry of await readDirectory(ranges(file))) {
+  for (const entry of await readCentralDirectory(ranges(file))) {
     const chunks: Uint8Array[] = [];
     for await (const chunk of readEntry(ranges(file), entry)) chunks.push(chunk);
     content[entry.path] = Buffer.concat(chunks).toString();
@@ -51,14 +51,14 @@ test("written files are read back, including empty and large ones", async () => 
 
 test("the output matches Convex's own library byte for byte, except for the compression", async () => {
   const real = readFileSync(join(__dirname, "../../data/snapshot/exports/convex-export-2026-08.zip"));
-  const entries = await readDirectory(ranges(real));
+  const entries = await readCentralDirectory(ranges(real));
   const content = await unzipped(real);
   const ours = await zipped(
     Object.fromEntries(entries.map(({ path }) => [path, [Buffer.from(content[path], "latin1")]])),
   );
   /** Returns the archive's structure without the compressed data, whose length depends on the compressor. */
   const frame = async (file: Buffer): Promise<string[]> => {
-    const members = await readDirectory(ranges(file));
+    const members = await readCentralDirectory(ranges(file));
     return members.map(({ offset, path }) => {
       const header = file.subarray(offset, offset + 30 + path.length + 20);
       return header.toString("hex");
@@ -133,8 +133,8 @@ test("paths of a snapshot", () => {
   expect(tableNameFromPath("bingx_trades/documents.jsonl")).toBe("bingx_trades");
   expect(tableNameFromPath("_storage/documents.jsonl")).toBeUndefined();
   expect(tableNameFromPath("bingx_trades/generated_schema.jsonl")).toBeUndefined();
-  expect(filePath("k1", "application/zip")).toBe("_storage/k1.zip");
-  expect(filePath("k1", "x/unknown")).toBe("_storage/k1");
+  expect(storedFilePath("k1", "application/zip")).toBe("_storage/k1.zip");
+  expect(storedFilePath("k1", "x/unknown")).toBe("_storage/k1");
   expect(fileIdFromPath("_storage/k1.zip")).toBe("k1");
   expect(fileIdFromPath("_storage/k1")).toBe("k1");
   expect(fileIdFromPath("_storage/documents.jsonl")).toBeUndefined();

@@ -2,20 +2,20 @@
  * Tests the evidence that a drill collects from the exchange double: who was connected when, and the orders since a
  * given time.
  */
-import { Exchange } from "../../../lab/doubles/exchange/app";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { ConnectionLog } from "../../../lab/doubles/exchange/connections";
-import { parseRequest } from "../../../lab/doubles/exchange/stream";
+import { parseClientMessage } from "../../../lab/doubles/exchange/stream";
 
 const tick = (instance: string, at: number) => ({ kind: "tick" as const, instance, job: "gvfx-worker", at });
 
 test("a complete tick is parsed, and a partial one is not", () => {
-  expect(parseRequest('{"reqType":"tick","instance":"a","job":"j","at":1.5}')).toEqual({
+  expect(parseClientMessage('{"reqType":"tick","instance":"a","job":"j","at":1.5}')).toEqual({
     kind: "tick",
     instance: "a",
     job: "j",
     at: 1.5,
   });
-  expect(parseRequest('{"reqType":"tick","instance":"a","at":1.5}')).toBeUndefined();
+  expect(parseClientMessage('{"reqType":"tick","instance":"a","at":1.5}')).toBeUndefined();
 });
 
 describe("record of connections", () => {
@@ -49,7 +49,7 @@ describe("record of connections", () => {
 
 test("lists orders since a timestamp with their senders; a duplicate counts even if the original came earlier", async () => {
   let now = 100;
-  const exchange = new Exchange(
+  const exchange = new ExchangeDouble(
     () => [],
     () => now,
   );

@@ -1,26 +1,26 @@
 /** Tests the exchange double: market data that is derived from the time, and the requests that it records. */
 import fc from "../../properties";
 import { AlertSink } from "../../../lab/doubles/exchange/alerts";
-import { Exchange } from "../../../lab/doubles/exchange/app";
-import { IdCounts } from "../../../lab/doubles/exchange/request-counts";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
+import { RequestIdCounter } from "../../../lab/doubles/exchange/request-counts";
 import {
   candleAt,
   candlesInRange,
-  intervalMs,
+  parseCandleIntervalMs,
   lastTradeId,
   HISTORY_START_MS,
   priceAt,
   SYMBOLS,
   tradeById,
 } from "../../../lab/doubles/exchange/market";
-import { dueTimes, parseRequest, parseTopic } from "../../../lab/doubles/exchange/stream";
+import { listDueMessageTimes, parseClientMessage, parseTopic } from "../../../lab/doubles/exchange/stream";
 
 const NOW = Date.parse("2026-01-01T12:34:56.789Z");
 const MINUTE = 60_000;
 const SIGNED = "timestamp=1&signature=s";
 
 async function ask(
-  exchange: Exchange,
+  exchange: ExchangeDouble,
   method: string,
   path: string,
   options: { readonly headers?: Record<string, string>; readonly body?: string; readonly source?: string } = {},
@@ -38,7 +38,7 @@ describe("market", () => {
     expect(
       (
         await ask(
-          new Exchange(() => []),
+          new ExchangeDouble(() => []),
           "GET",
           `/openApi/swap/v2/quote/fundingRate?symbol=BTC-USDT&startTime=1&endTime=${HISTORY_START_MS - 1}`,
         )
@@ -100,7 +100,7 @@ describe("market", () => {
     ["0m", undefined],
     ["1x", undefined],
     ["", undefined],
-  ])("interval %s", (text, ms) => expect(intervalMs(text)).toBe(ms));
+  ])("interval %s", (text, ms) => expect(parseCandleIntervalMs(text)).toBe(ms));
 });
 
 describe("REST", () => {
@@ -110,13 +110,13 @@ describe("REST", () => {
     ["/openApi/swap/v2/quote/fundingRate?symbol=BTC-USDT&limit=2", 2],
     ["/openApi/swap/v2/quote/contracts", SYMBOLS.length],
   ])("%s", async (path, length) => {
-    const { body } = await ask(new Exchange(() => []), "GET", path);
+    const { body } = await ask(new ExchangeDouble(() => []), "GET", path);
     expect(body).toMatchObject({ code: 0 });
     expect(body.data).toHaveLength(length);
   });
 
   test("an unknown symbol or a bad interval is refused with an error that the app recognizes", async () => {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     expect((await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=DOGE-USDT")).body.msg).toMatch(
       /not exist/,
     );
@@ -131,7 +131,7 @@ describe("orders", () => {
   const key = { "X-BX-APIKEY": "k" };
 
   test("without key, signature or time they are refused, and not kept", async () => {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     expect((await ask(exchange, "POST", `${order}&${SIGNED}`)).body.code).toBe(100413);
     expect((await ask(exchange, "POST", `${order}&timestamp=1`, { headers: key })).body.code).toBe(100001);
     expect((await ask(exchange, "POST", `${order}&signature=s`, { headers: key })).body.code).toBe(100421);
@@ -139,7 +139,7 @@ describe("orders", () => {
   });
 
   test("a repeated order is stored twice, and reported as a duplicate with its senders", async () => {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     for (const source of ["10.0.0.1", "10.0.0.2"])
       expect((await ask(exchange, "POST", `${order}&${SIGNED}`, { headers: key, source })).body.code).toBe(0);
     expect((await ask(exchange, "GET", "/lab/orders")).body).toMatchObject({
@@ -151,7 +151,7 @@ describe("orders", () => {
   });
 
   test("an order is found by either id and can be cancelled, also with form parameters", async () => {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     const placed = await ask(exchange, "POST", "/openApi/swap/v2/trade/order", {
       headers: key,
       body: `symbol=ETH-USDT&quantity=2&clientOrderID=c2&${SIGNED}`,
@@ -171,7 +171,7 @@ describe("orders", () => {
   });
 
   test("reset forgets everything", async () => {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     await ask(exchange, "POST", `${order}&${SIGNED}`, { headers: key });
     await ask(exchange, "POST", "/lab/echo", { body: '{"id":"x"}' });
     await ask(exchange, "POST", "/lab/reset");
@@ -185,7 +185,7 @@ describe("orders", () => {
 
 describe("the double's own endpoints", () => {
   test("the worker's own orders can be turned off until the next reset", async () => {
-    const exchange = new Exchange(() => []);
+    const exchange = new ExchangeDouble(() => []);
     const wanted = async () => (await ask(exchange, "GET", "/lab/worker-orders")).body;
     expect(await wanted()).toBe(true);
     await ask(exchange, "DELETE", "/lab/worker-orders");
@@ -195,7 +195,7 @@ describe("the double's own endpoints", () => {
   });
 
   test("requests are counted by method and path, except those to these endpoints", async () => {
-    const exchange = new Exchange(() => [{ address: "10.0.0.5", since: "2026-01-01T00:00:00.000Z", topics: 40 }]);
+    const exchange = new ExchangeDouble(() => [{ address: "10.0.0.5", since: "2026-01-01T00:00:00.000Z", topics: 40 }]);
     await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=BTC-USDT");
     expect((await ask(exchange, "GET", "/lab/requests")).body).toEqual({
       requests: { "GET /openApi/swap/v2/quote/ticker": 1 },
@@ -206,7 +206,7 @@ describe("the double's own endpoints", () => {
   });
 
   test("ids are counted across reporters, and the oldest are dropped when there are too many", () => {
-    const ids = new IdCounts();
+    const ids = new RequestIdCounter();
     for (let i = 0; i < 200_005; i++) ids.add(`id-${i}`, "a", NOW);
     expect(ids.add("id-200004", "b", NOW)).toBe(2);
     expect(ids.report()).toMatchObject({
@@ -218,7 +218,7 @@ describe("the double's own endpoints", () => {
 
   test("an echo without an id is refused", async () => {
     for (const body of ["", "{}", '{"id":7}', "[]"])
-      expect((await ask(new Exchange(() => []), "POST", "/lab/echo", { body })).status).toBe(400);
+      expect((await ask(new ExchangeDouble(() => []), "POST", "/lab/echo", { body })).status).toBe(400);
   });
 });
 
@@ -248,20 +248,20 @@ describe("stream", () => {
 
   test("a late timer tick sends the newest state once, and every trade", () => {
     const late = NOW - (NOW % 500) + 1_600;
-    expect(dueTimes(parseTopic("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 100)]);
-    expect(dueTimes(parseTopic("BTC-USDT@trade")!, late - 1_600, late)).toHaveLength(3);
-    expect(dueTimes(parseTopic("BTC-USDT@trade")!, late, late + 1)).toEqual([]);
+    expect(listDueMessageTimes(parseTopic("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 100)]);
+    expect(listDueMessageTimes(parseTopic("BTC-USDT@trade")!, late - 1_600, late)).toHaveLength(3);
+    expect(listDueMessageTimes(parseTopic("BTC-USDT@trade")!, late, late + 1)).toEqual([]);
   });
 
   test("requests of clients", () => {
-    expect(parseRequest('{"id":"1","reqType":"sub","dataType":"BTC-USDT@trade"}')).toEqual({
+    expect(parseClientMessage('{"id":"1","reqType":"sub","dataType":"BTC-USDT@trade"}')).toEqual({
       id: "1",
       kind: "sub",
       dataType: "BTC-USDT@trade",
     });
-    expect(parseRequest("Pong")).toBe("pong");
+    expect(parseClientMessage("Pong")).toBe("pong");
     for (const text of ["", "{}", '{"reqType":"dance","dataType":"x"}', "null"])
-      expect(parseRequest(text)).toBeUndefined();
+      expect(parseClientMessage(text)).toBeUndefined();
   });
 });
 

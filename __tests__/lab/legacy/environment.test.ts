@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { formatEnvFile, legacyEnvironment } from "../../../lab/doubles/legacy/environment";
+import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/legacy/environment";
 
 const SECRET = "ab".repeat(32);
 
 describe("env files of the legacy host's double", () => {
   it("are complete without any setting: everything on the host itself", () => {
-    const { backend, frontend, convex } = legacyEnvironment({ PATH: "/bin" }, SECRET);
+    const { backend, frontend, convex } = buildLegacyEnvironment({ PATH: "/bin" }, SECRET);
     expect(backend).toMatchObject({
       CONVEX_URL: "http://127.0.0.1:3210",
       RL_SERVICE_URL: "http://127.0.0.1:9101",
@@ -30,7 +30,7 @@ describe("env files of the legacy host's double", () => {
   });
 
   it("route LEGACY_ENV_* according to the contracts; unknown keys go to the backend", () => {
-    const { backend, frontend, convex } = legacyEnvironment(
+    const { backend, frontend, convex } = buildLegacyEnvironment(
       {
         LEGACY_ENV_API_TOKEN: "t",
         LEGACY_ENV_BINGX_BASE_URL: "http://exchange:8080",
@@ -48,7 +48,7 @@ describe("env files of the legacy host's double", () => {
   });
 
   it("move every process, and its callers, to the ports that it is given", () => {
-    const { backend, frontend, convex } = legacyEnvironment(
+    const { backend, frontend, convex } = buildLegacyEnvironment(
       {
         LEGACY_PORT_FRONTEND: "13000",
         LEGACY_PORT_API: "18787",
@@ -73,14 +73,14 @@ describe("env files of the legacy host's double", () => {
 
   it("are refused with an invalid port", () => {
     for (const given of ["", "0", "8787x", "65535"])
-      expect(() => legacyEnvironment({ LEGACY_PORT_API: given }, SECRET)).toThrow(
+      expect(() => buildLegacyEnvironment({ LEGACY_PORT_API: given }, SECRET)).toThrow(
         /LEGACY_PORT_API is ".*": it must be a port, 1 to 65534/,
       );
   });
 
   it("are refused when a process would not start with them", () => {
     expect(() =>
-      legacyEnvironment({ LEGACY_ENV_CONVEX_URL: "nowhere", LEGACY_ENV_NEXT_PUBLIC_API_TOKEN: "t" }, SECRET),
+      buildLegacyEnvironment({ LEGACY_ENV_CONVEX_URL: "nowhere", LEGACY_ENV_NEXT_PUBLIC_API_TOKEN: "t" }, SECRET),
     ).toThrow(
       /api: CONVEX_URL is "nowhere"[\s\S]*worker: CONVEX_URL is "nowhere"[\s\S]*frontend: NEXT_PUBLIC_API_TOKEN is forbidden/,
     );

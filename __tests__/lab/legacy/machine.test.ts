@@ -3,7 +3,7 @@ import { LabMachine } from "../../../constructs/lab/machine";
 import type { LabSsh } from "../../../constructs/lab/nodes";
 import { legacyMachine } from "../../../constructs/lab/outside";
 import { loadEnvironment } from "../../../environments/load";
-import { labMachines } from "../../../scripts/systems/lab/machines";
+import { listLabMachines } from "../../../scripts/systems/lab/machines";
 
 const made = { image: "gvfx-lab/legacy:lab", login: { filesOf: () => [] } as unknown as LabSsh };
 
@@ -47,7 +47,7 @@ test("legacy on a node shares its address, listens where the platform does not, 
   const own = [lab!.legacySshPort, ...Object.values(legacy.ports), Number(new URL(legacy.convexUrl).port)];
   expect(published).toEqual(expect.arrayContaining(own));
   expect(own.filter((port) => (Object.values(ports) as number[]).includes(Number(port)))).toEqual([]);
-  expect(labMachines(environment, lab!).find(({ name }) => name === "legacy")).toMatchObject({
+  expect(listLabMachines(environment, lab!).find(({ name }) => name === "legacy")).toMatchObject({
     container: "gvfx-lab-legacy",
     address: "100.127.0.11",
     published: expect.arrayContaining([{ port: legacy.ports.api, on: 18_788 }]),

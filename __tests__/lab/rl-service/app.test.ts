@@ -1,7 +1,7 @@
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { RL_SERVICE_WRITES } from "../../../contracts/http-writes";
 import { handleRequest, type RlService } from "../../../lab/doubles/rl-service/app";
-import { RL_PATHS } from "../../../lab/doubles/rl-service/requests";
+import { RL_ENDPOINT_PATHS } from "../../../lab/doubles/rl-service/requests";
 import { readRlServiceSettings } from "../../../lab/doubles/rl-service/settings";
 
 const PERIOD = { period_start: "2026-01-01T00:00:00Z", period_end: "2026-01-01T01:00:00Z" };
@@ -72,7 +72,7 @@ describe("health of the RL service's double", () => {
 
 describe("calls of the RL service's double", () => {
   it("are those that the contract specifies, and work for every pair of the default catalog", async () => {
-    expect([...RL_PATHS].sort()).toEqual(RL_SERVICE_WRITES.map((w) => w.path).sort());
+    expect([...RL_ENDPOINT_PATHS].sort()).toEqual(RL_SERVICE_WRITES.map((w) => w.path).sort());
     for (const pair of allPairs(DEFAULT_CATALOG)) {
       expect(
         (await call(service(), "/datasets/preview", { pair, start_at: PERIOD.period_start, end_at: PERIOD.period_end }))

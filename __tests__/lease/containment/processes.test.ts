@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { shellExitCode, findProgram, resolveCommand } from "../../../runtime/worker-lease/containment-child";
 import { findUnshareCommand } from "../../../runtime/worker-lease/containment-namespace";
-import { isAlive, formatProcesses, parseStat } from "../../../runtime/worker-lease/containment-processes";
+import { isAlive, formatProcesses, parseProcStat } from "../../../runtime/worker-lease/containment-processes";
 
 let folder: string;
 beforeEach(() => {
@@ -23,7 +23,7 @@ const stat = (name: string, state: string, threads: number) =>
 
 describe("a process in /proc", () => {
   it("is parsed with any characters in its name", () => {
-    expect(parseStat(stat("sh) Z 1 (", "S", 3))).toEqual({
+    expect(parseProcStat(stat("sh) Z 1 (", "S", 3))).toEqual({
       pid: 4711,
       name: "sh) Z 1 (",
       state: "S",
@@ -45,11 +45,11 @@ describe("a process in /proc", () => {
     // Only the main thread has exited. Another thread could still place an order.
     ["Z", 2, true],
   ])("in state %s with %i threads is alive: %s", (state, threads, alive) => {
-    expect(isAlive(parseStat(stat("bun", state, threads)))).toBe(alive);
+    expect(isAlive(parseProcStat(stat("bun", state, threads)))).toBe(alive);
   });
 
   it("is described with its PID, and a long list is summarized by a count", () => {
-    const list = [1, 2, 3, 4, 5, 6, 7].map((pid) => ({ ...parseStat(stat("sleep", "S", 1)), pid }));
+    const list = [1, 2, 3, 4, 5, 6, 7].map((pid) => ({ ...parseProcStat(stat("sleep", "S", 1)), pid }));
     expect(formatProcesses(list.slice(0, 2))).toBe("1 sleep, 2 sleep");
     expect(formatProcesses(list)).toBe("1 sleep, 2 sleep, 3 sleep, 4 sleep, 5 sleep and 2 more");
   });

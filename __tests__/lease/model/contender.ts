@@ -2,8 +2,8 @@
  * Models one lease program (the wrapper) and its worker: the real protocol, with a simulated clock, requests and
  * processes.
  */
-import type { Outcome } from "../../../runtime/worker-lease/consul";
-import type { Effect, Settings, State } from "../../../runtime/worker-lease/protocol";
+import type { UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
+import type { ProtocolEffect, ProtocolSettings, ProtocolState } from "../../../runtime/worker-lease/protocol";
 import { Child, type ChildBehavior } from "./child";
 import type { Owner } from "./consul";
 import type { Network } from "./network";
@@ -51,8 +51,8 @@ export class Contender {
   frozenUntil = 0;
   lastRenewalAt = -Infinity;
   private readonly requests: Requests;
-  private state: State;
-  private readonly settings: Settings;
+  private state: ProtocolState;
+  private readonly settings: ProtocolSettings;
   private thawAt = 0;
   /** Total paused time that the contender's clock did not count. */
   private uncountedMs = 0;
@@ -60,7 +60,7 @@ export class Contender {
   private inbox: { what: DeferredKind; action: () => void }[] = [];
   private ordered = { stop: false, signalled: false, exit: null as number | null };
   private readonly effectHooks: {
-    readonly effect: Effect["type"];
+    readonly effect: ProtocolEffect["type"];
     readonly afterMs: number;
     readonly action: () => void;
   }[] = [];
@@ -108,7 +108,7 @@ export class Contender {
     this.context.timeline.after(TICK_MS / this.traits.rate, () => this.tick());
   }
 
-  private receive(outcome: Outcome): void {
+  private receive(outcome: UntimedProtocolEvent): void {
     if (this.terminated) return;
     const event = { ...outcome, at: this.clock() };
     if (event.type === "renewed" || event.type === "session-created")
@@ -152,7 +152,7 @@ export class Contender {
     });
   }
 
-  private perform(effect: Effect): void {
+  private perform(effect: ProtocolEffect): void {
     if (this.terminated) return;
     switch (effect.type) {
       case "start":
@@ -225,7 +225,7 @@ export class Contender {
   /**
    * Calls `action` `afterMs` after the protocol next returns `effect`. With 0, calls it before the effect is performed.
    */
-  onNextEffect(effect: Effect["type"], afterMs: number, action: () => void): void {
+  onNextEffect(effect: ProtocolEffect["type"], afterMs: number, action: () => void): void {
     this.effectHooks.push({ effect, afterMs, action });
   }
 

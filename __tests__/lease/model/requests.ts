@@ -2,12 +2,12 @@
  * Models the wrapper's requests to Consul. Each results in exactly one event, which is a failure if the request times
  * out.
  */
-import type { LeaseRequest, Outcome } from "../../../runtime/worker-lease/consul";
+import type { LeaseRequest, UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
 import type { ConsulResponse, Owner, Request } from "./consul";
 import type { Network } from "./network";
 import { Timeline } from "./timeline";
 
-type Settle = (outcome: Outcome) => void;
+type Settle = (outcome: UntimedProtocolEvent) => void;
 type Send = (request: Request, then: (answer: ConsulResponse) => void) => void;
 
 export interface RequestParts {
@@ -18,7 +18,7 @@ export interface RequestParts {
   readonly trustsRenewalsUnder?: Owner;
   clock(): number;
   whenAwake(action: () => void): void;
-  answered(outcome: Outcome): void;
+  answered(outcome: UntimedProtocolEvent): void;
 }
 
 export class Requests {
@@ -64,7 +64,10 @@ export class Requests {
       case "release":
       case "destroy": {
         const { type, session } = effect;
-        const failed: Outcome = { type: type === "release" ? "release-failed" : "destroy-failed", session };
+        const failed: UntimedProtocolEvent = {
+          type: type === "release" ? "release-failed" : "destroy-failed",
+          session,
+        };
         return this.exchangeWithTimeout(failed, (settle, send) =>
           send({ type, session }, ({ status }) =>
             settle(status === 200 ? { type: type === "release" ? "released" : "destroyed", session } : failed),
@@ -76,8 +79,8 @@ export class Requests {
 
   private renew(session: string): void {
     const sentAt = this.parts.clock();
-    const lost: Outcome = { type: "renew-lost", session };
-    const failed: Outcome = { type: "renew-failed", session };
+    const lost: UntimedProtocolEvent = { type: "renew-lost", session };
+    const failed: UntimedProtocolEvent = { type: "renew-failed", session };
     const { trustsRenewalsUnder } = this.parts;
     this.exchangeWithTimeout(failed, (settle, send) =>
       send({ type: "renew", session }, ({ status }) => {
@@ -94,10 +97,10 @@ export class Requests {
     );
   }
 
-  private exchangeWithTimeout(failed: Outcome, exchange: (settle: Settle, send: Send) => void): void {
+  private exchangeWithTimeout(failed: UntimedProtocolEvent, exchange: (settle: Settle, send: Send) => void): void {
     const { timeline, network, timeoutMs, whenAwake, answered } = this.parts;
     let open = true;
-    const settle = (outcome: Outcome) => {
+    const settle = (outcome: UntimedProtocolEvent) => {
       if (!open) return;
       open = false;
       answered(outcome);

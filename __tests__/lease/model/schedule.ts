@@ -1,6 +1,6 @@
 /** Generates random schedules, each with its contenders, network fault rates and timed faults. */
 import fc from "fast-check";
-import type { Effect } from "../../../runtime/worker-lease/protocol";
+import type { ProtocolEffect } from "../../../runtime/worker-lease/protocol";
 import type { Owner } from "./consul";
 import type { ContenderSettings } from "./contender";
 import { MAX_LATENCY_MS, type Direction, type FaultRates } from "./network";
@@ -21,7 +21,7 @@ export type Fault = { readonly at: number } & (
   | ({
       readonly type: "pause-on";
       readonly who: number;
-      readonly effect: Effect["type"];
+      readonly effect: ProtocolEffect["type"];
       readonly afterMs: number;
     } & Pause)
   | {
@@ -38,7 +38,7 @@ export type Fault = { readonly at: number } & (
   | {
       readonly type: "owner-on";
       readonly who: number;
-      readonly effect: Effect["type"];
+      readonly effect: ProtocolEffect["type"];
       readonly afterMs: number;
       readonly to: Owner;
     }
@@ -103,9 +103,16 @@ const pauseFields = {
 };
 const pause = fc.record({ at, type: faultType("pause"), who, ...pauseFields });
 const effect = fc.oneof(
-  { arbitrary: fc.constant<Effect["type"]>("renew"), weight: 2 },
+  { arbitrary: fc.constant<ProtocolEffect["type"]>("renew"), weight: 2 },
   {
-    arbitrary: fc.constantFrom<Effect["type"]>("start", "acquire", "kill", "release", "create-session", "destroy"),
+    arbitrary: fc.constantFrom<ProtocolEffect["type"]>(
+      "start",
+      "acquire",
+      "kill",
+      "release",
+      "create-session",
+      "destroy",
+    ),
     weight: 1,
   },
 );
@@ -142,7 +149,7 @@ const ownerChangeOn = fc.record({
   at,
   type: faultType("owner-on"),
   who,
-  effect: fc.constantFrom<Effect["type"]>("create-session", "acquire", "start"),
+  effect: fc.constantFrom<ProtocolEffect["type"]>("create-session", "acquire", "start"),
   afterMs,
   to: owner,
 });

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Outcome } from "../../../runtime/worker-lease/consul";
+import type { UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
 import { TokenFile } from "../../../runtime/worker-lease/token";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
 import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
@@ -37,9 +37,9 @@ function client({ modules = program, node = "server-1" }: { modules?: Program; n
 }
 
 /** Asserts the outcome's type, and returns the outcome narrowed to that type. */
-function expectType<Type extends Outcome["type"]>(type: Type, outcome: Outcome) {
+function expectType<Type extends UntimedProtocolEvent["type"]>(type: Type, outcome: UntimedProtocolEvent) {
   expect(outcome.type).toBe(type);
-  return outcome as Extract<Outcome, { type: Type }>;
+  return outcome as Extract<UntimedProtocolEvent, { type: Type }>;
 }
 
 /** Acquires the lease, and returns the session's ID. */

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import type { LeaseSettings, Timing } from "../../../runtime/worker-lease/settings";
+import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
 import { describeEachRuntime, describeOnLinux } from "../containment/programs";
 import { OWNER_KEY } from "./consul-double";
 import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./real-consul";
@@ -20,7 +20,7 @@ const ROOT = join(__dirname, "../../..");
  * Polls often, so the test is fast, but has long deadlines, so a slow machine does not lose the lease. The lock-delay
  * exceeds the 30 s for which the test waits, so a hand-over passes only if the holder released the lock.
  */
-const LONG_DEADLINES: Timing = {
+const LONG_DEADLINES: LeaseTimingSettings = {
   ttlMs: 60_000,
   lockDelayMs: 60_000,
   renewEveryMs: 100,

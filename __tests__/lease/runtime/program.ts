@@ -3,7 +3,7 @@ import * as consul from "../../../runtime/worker-lease/consul";
 import * as endpoints from "../../../runtime/worker-lease/consul-endpoints";
 import type { Log } from "../../../runtime/worker-lease/log";
 import * as loop from "../../../runtime/worker-lease/loop";
-import type { LeaseSettings, Timing } from "../../../runtime/worker-lease/settings";
+import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
 import * as checks from "../../../runtime/worker-lease/settings-checks";
 import { importWithDefect, type Defect } from "../planted-defects";
 
@@ -30,7 +30,7 @@ export function recordingLog(): { log: Log; lines: LogLine[] } {
 }
 
 /** The lease durations that production uses. */
-export const TIMING: Timing = {
+export const TIMING: LeaseTimingSettings = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,
   renewEveryMs: 1_000,

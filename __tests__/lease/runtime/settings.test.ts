@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import {
-  childEnvironment,
+  buildWorkerEnvironment,
   readSettings,
   SettingsError,
   type LeaseSettings,
-  type Timing,
+  type LeaseTimingSettings,
 } from "../../../runtime/worker-lease/settings";
 import { loadWithDefect, program, settingsWith, TIMING } from "./program";
 
@@ -35,7 +35,8 @@ function errorsOf(given: unknown, options?: Parameters<typeof read>[1]): string[
   return [];
 }
 
-const timingErrors = (timing: Partial<Timing>) => errorsOf(settingsWith({ timing: { ...TIMING, ...timing } }));
+const timingErrors = (timing: Partial<LeaseTimingSettings>) =>
+  errorsOf(settingsWith({ timing: { ...TIMING, ...timing } }));
 
 test("production's settings are valid, and the command is the arguments after --", () => {
   const settings = settingsWith({
@@ -112,7 +113,7 @@ test.each<[string, Partial<LeaseSettings>, RegExp]>([
 });
 
 describe("constraints between the durations", () => {
-  test.each<[Partial<Timing>, RegExp]>([
+  test.each<[Partial<LeaseTimingSettings>, RegExp]>([
     [{ killAfterMs: 9_001 }, /breaks killAfterMs \+ 1000 <= ttlMs \(killAfterMs is 9001, ttlMs is 10000\)/],
     [{ lockDelayMs: 9_999 }, /breaks killAfterMs \+ 1000 <= lockDelayMs \(killAfterMs is 9000, lockDelayMs is 9999\)/],
     [{ terminateAfterMs: 9_000 }, /breaks terminateAfterMs < killAfterMs/],
@@ -126,7 +127,7 @@ describe("constraints between the durations", () => {
     expect(timingErrors(timing)).toEqual([expect.stringMatching(message)]);
   });
 
-  test.each<[string, Partial<Timing>]>([
+  test.each<[string, Partial<LeaseTimingSettings>]>([
     ["killAfterMs + KILL_MARGIN_MS <= t.ttlMs", { killAfterMs: 9_000, ttlMs: 10_000 }],
     ["killAfterMs + KILL_MARGIN_MS <= t.lockDelayMs", { lockDelayMs: 10_000 }],
     ["t.terminateAfterMs < t.killAfterMs", { terminateAfterMs: 8_999 }],
@@ -149,7 +150,7 @@ describe("constraints between the durations", () => {
 
 test("the worker inherits the environment, except for variables that give access to the lease", () => {
   expect(
-    childEnvironment({
+    buildWorkerEnvironment({
       PATH: "/bin",
       CONSUL_HTTP_ADDR: "http://a",
       CONSUL_HTTP_TOKEN: "t",

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
-import type { LeaseSettings, Timing } from "../../../runtime/worker-lease/settings";
+import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
 import { replaceOnce } from "../planted-defects";
 import type { Endpoint } from "./consul-double";
 import { settingsWith } from "./program";
@@ -17,7 +17,7 @@ export const SPEED = 4;
  * Production's durations, shortened for tests: a session expires 5 s after its last renewal, and its lock-delay is 3 s.
  * The TTL and lock-delay keep their production values here, because the Consul double divides them by SPEED.
  */
-export const FAST_TIMING: Timing = {
+export const FAST_TIMING: LeaseTimingSettings = {
   ttlMs: 10_000,
   lockDelayMs: 12_000,
   renewEveryMs: 250,

@@ -7,11 +7,11 @@ import { Duration } from "../../../contracts/units";
 import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
-import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
+import { judgeMarketDataCoverage } from "../../../scripts/migration/cutover/world/coverage";
 import { undoDataMove } from "../../../scripts/migration/cutover/world/data-move";
-import { createLegacyProcesses } from "../../../scripts/migration/cutover/world/legacy";
+import { createLegacyProcessControl } from "../../../scripts/migration/cutover/world/legacy";
 import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
-import { checkUrlScript } from "../../../scripts/systems/legacy/scripts";
+import { buildCheckUrlScript } from "../../../scripts/systems/legacy/scripts";
 import { FakeWorld } from "./fake-world";
 import { MemoryLedger } from "./memory-ledger";
 import { all, FORWARD, perform, SETTINGS } from "./procedure";
@@ -24,7 +24,7 @@ const MINUTE = Duration.minutes(1);
 const NAMES = { worker: "worker", api: "api" };
 
 // The real adapters, on doubles that succeed with an empty response.
-const hostWithoutProcesses = createLegacyProcesses({
+const hostWithoutProcesses = createLegacyProcessControl({
   checkout: "/app",
   pidFiles: NAMES,
   stop: NAMES,
@@ -60,7 +60,7 @@ const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown,
   ["data", "a snapshot", (w) => (w.planted.dataMove = { verdict: "pass", snapshot: undefined }), /missing or corrupt/],
   ["data", "legacy processes", (w) => w.running.clear(), /no legacy process/],
   ["smoke", "checks", (w) => (w.planted.smoke = NO_CHECKS), /nothing was checked/],
-  ["coverage", "pairs", (w) => (w.planted.coverage = coverageOutcome(NO_CELLS, SETTINGS.commands)), /0 of 0/],
+  ["coverage", "pairs", (w) => (w.planted.coverage = judgeMarketDataCoverage(NO_CELLS, SETTINGS.commands)), /0 of 0/],
   ["stop-legacy-worker", "the stop", (w) => (w.legacy.stop = doNothing), /is still running/],
   ["stop-legacy-worker", "a process list", (w) => (w.legacy.worker = hostWithoutProcesses.worker), /no processes/],
   ["give-worker", "a lease holder", (w) => (w.planted.notTaken = true), /no worker acquired the lease/],
@@ -129,7 +129,7 @@ test.each(ABSENT)("%s without %s", async (step, _, plant, message) => {
 });
 
 test("a host without curl does not report its frontend as stopped", () => {
-  const { status, stderr } = spawnSync("/bin/sh", ["-c", checkUrlScript("file:///dev/null")], {
+  const { status, stderr } = spawnSync("/bin/sh", ["-c", buildCheckUrlScript("file:///dev/null")], {
     env: { PATH: "/none" },
   });
   expect([status, String(stderr)]).toEqual([1, expect.stringContaining("curl")]);

@@ -1,6 +1,6 @@
 /** A five-step cutover over a world of three facts, for the planner and gate tests. */
-import { runCutover, type ExecutionResult } from "../../../scripts/migration/cutover/procedure";
-import type { Direction, LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
+import { runCutover, type CutoverRunResult } from "../../../scripts/migration/cutover/procedure";
+import type { CutoverDirection, LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover, type PlanResult, type PlanInputs } from "../../../scripts/migration/cutover/planner";
 import type { Step, StepOutcome } from "../../../scripts/migration/cutover/step";
 import type { Outcome } from "../../../scripts/command/outcome";
@@ -59,7 +59,7 @@ export const ORDER = { forward: FORWARD, "roll-back": ROLL_BACK };
 
 export const inputs = (
   entries: readonly LedgerEntry[],
-  direction: Direction = "forward",
+  direction: CutoverDirection = "forward",
   changes: Partial<PlanInputs> = {},
 ): PlanInputs => ({
   environment: "production",
@@ -85,7 +85,7 @@ export function planOf(planned: PlanResult) {
 }
 
 export interface RunOptions {
-  readonly direction?: Direction;
+  readonly direction?: CutoverDirection;
   readonly accept?: Readonly<Record<string, string>>;
   readonly triggers?: () => Promise<Outcome>;
   readonly signal?: AbortSignal;
@@ -105,7 +105,7 @@ export async function run(
     data,
     lines = [],
   }: RunOptions = {},
-): Promise<ExecutionResult> {
+): Promise<CutoverRunResult> {
   const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { data })));
   return runCutover({
     plan,

@@ -1,6 +1,6 @@
 /** Tests how a list of checks, or a coverage report, becomes a gate's outcome. */
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
-import { coverageOutcome } from "../../../scripts/migration/cutover/world/coverage";
+import { judgeMarketDataCoverage } from "../../../scripts/migration/cutover/world/coverage";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command/outcome";
 
@@ -58,13 +58,13 @@ const report = (verdict: CoverageReport["verdict"], cells: CoverageReport["cells
 
 test("coverage: missing data is named, and data that could not be judged is inconclusive", () => {
   expect(
-    coverageOutcome(report("pass", [cell("pass", [])]), {
+    judgeMarketDataCoverage(report("pass", [cell("pass", [])]), {
       coverage: "gvfx data coverage",
       backfill: "gvfx data backfill",
     }),
   ).toMatchObject({ verdict: "pass" });
   expect(
-    coverageOutcome(report("fail", [cell("fail", ["60 missing"]), cell("inconclusive", ["unread"])]), {
+    judgeMarketDataCoverage(report("fail", [cell("fail", ["60 missing"]), cell("inconclusive", ["unread"])]), {
       coverage: "gvfx data coverage",
       backfill: "gvfx data backfill",
     }),
@@ -74,7 +74,7 @@ test("coverage: missing data is named, and data that could not be judged is inco
     mend: expect.stringContaining("gvfx data backfill"),
   });
   expect(
-    coverageOutcome(report("inconclusive", [cell("inconclusive", ["unread"])]), {
+    judgeMarketDataCoverage(report("inconclusive", [cell("inconclusive", ["unread"])]), {
       coverage: "gvfx data coverage",
       backfill: "gvfx data backfill",
     }).verdict,

@@ -247,7 +247,7 @@ test("planted: of two operators that got past the lock, the one whose entry come
     Promise.resolve({ held: true, signal: new AbortController().signal, release: () => Promise.resolve() });
   const both = await Promise.allSettled([perform(ledger), perform(ledger)]);
   expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
-  expect(both.find(({ status }) => status === "rejected")).toMatchObject({ reason: { name: "LedgerMoved" } });
+  expect(both.find(({ status }) => status === "rejected")).toMatchObject({ reason: { name: "LedgerConflictError" } });
 });
 
 test("Ctrl-C stops the run between steps or during one, and the same command resumes", async () => {

@@ -1,8 +1,8 @@
 /** Entries that the guardian's own program wrote, read back through a double of Nomad. */
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import { NomadVariables } from "../../../scripts/systems/nomad/variables";
-import { readGuardianEntries } from "../../../scripts/migration/cutover/world/guardian-entries";
-import { Ledger } from "../../../runtime/guardian/ledger";
+import { readGuardianLedgerEntries } from "../../../scripts/migration/cutover/world/guardian-entries";
+import { CutoverLedgerWriter } from "../../../runtime/guardian/ledger";
 import { NomadDouble } from "./nomad-double";
 
 const nomad = new NomadDouble();
@@ -14,7 +14,7 @@ afterAll(() => nomad.stop());
 
 test("reads the entries since a given time, plus the newest one before it, and skips invalid entries", async () => {
   let now = Date.UTC(2026, 0, 1, 12);
-  const written = new Ledger(
+  const written = new CutoverLedgerWriter(
     { folder: GUARDIAN_LEDGER, namespace: "gvfx", writer: "8a3f" },
     { address, token: "" },
     { now: () => now, log: () => undefined },
@@ -27,7 +27,7 @@ test("reads the entries since a given time, plus the newest one before it, and s
   const variables = new NomadVariables({ addresses: [address], namespace: "gvfx", token: "" });
   await variables.create(`${GUARDIAN_LEDGER}/zzz`, { note: "by hand" });
   const rounds = async (since: string) =>
-    (await readGuardianEntries(variables, new Date(since))).map(({ apiErrorRatio }) => apiErrorRatio);
+    (await readGuardianLedgerEntries(variables, new Date(since))).map(({ apiErrorRatio }) => apiErrorRatio);
   expect(await rounds("2026-01-01T12:09:00.000Z")).toEqual([
     "pass: round 1",
     "pass: round 2",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { EMPTY_LEDGER_HEAD, ledgerHead } from "../../../scripts/migration/cutover/ledger-entry";
-import { LedgerMoved } from "../../../scripts/migration/cutover/ledger";
+import { LedgerConflictError } from "../../../scripts/migration/cutover/ledger";
 import { NomadLedger } from "../../../scripts/migration/cutover/nomad-ledger";
 import { NomadApi, type NomadEndpoint } from "../../../scripts/systems/nomad/api";
 import { NomadVariables } from "../../../scripts/systems/nomad/variables";
@@ -68,7 +68,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
       ledger("other@desk", 2).append(EMPTY_LEDGER_HEAD, { kind: "began", step: "b" }),
     ]);
     expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
-    expect(both.find(({ status }) => status === "rejected")).toMatchObject({ reason: expect.any(LedgerMoved) });
+    expect(both.find(({ status }) => status === "rejected")).toMatchObject({ reason: expect.any(LedgerConflictError) });
     expect(await ledger().entries()).toHaveLength(1);
   });
 

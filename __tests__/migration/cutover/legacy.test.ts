@@ -1,6 +1,6 @@
 /** Tests how a cutover controls the legacy host's processes. An in-memory host interprets the scripts. */
 import { Duration } from "../../../contracts/units";
-import { createLegacyProcesses } from "../../../scripts/migration/cutover/world/legacy";
+import { createLegacyProcessControl } from "../../../scripts/migration/cutover/world/legacy";
 
 const b64 = (text: string) => Buffer.from(text).toString("base64");
 const WORKER = "bun run src/jobs/worker.ts";
@@ -43,7 +43,7 @@ let host: Host;
 let waited: number;
 beforeEach(() => ([host, waited] = [new Host(), 0]));
 const side = () =>
-  createLegacyProcesses({
+  createLegacyProcessControl({
     checkout: "/home/trader/app",
     pidFiles: { worker: "w.pid", api: "a.pid" },
     stop: { worker: undefined, api: undefined },

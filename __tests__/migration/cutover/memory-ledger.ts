@@ -4,12 +4,12 @@ import {
   createNextEntry,
   parseEntryChain,
   type LedgerEntry,
-  type EntryBody,
+  type LedgerEntryBody,
   type LedgerHead,
 } from "../../../scripts/migration/cutover/ledger-entry";
 import {
-  LedgerMoved,
-  type HeldLock,
+  LedgerConflictError,
+  type HeldLedgerLock,
   type Ledger,
   type OtherLockHolder,
 } from "../../../scripts/migration/cutover/ledger";
@@ -21,17 +21,17 @@ export class MemoryLedger implements Ledger {
   lost = new AbortController();
   private seconds = 0;
   /** Called before each entry is appended. */
-  beforeAppend: (body: EntryBody) => Promise<void> = async () => undefined;
+  beforeAppend: (body: LedgerEntryBody) => Promise<void> = async () => undefined;
   /** Called after each entry is appended. */
-  afterAppend: (body: EntryBody) => Promise<void> = async () => undefined;
+  afterAppend: (body: LedgerEntryBody) => Promise<void> = async () => undefined;
 
   entries(): Promise<readonly LedgerEntry[]> {
     return Promise.resolve(parseEntryChain(this.texts));
   }
 
-  async append(after: LedgerHead, body: EntryBody): Promise<LedgerEntry> {
+  async append(after: LedgerHead, body: LedgerEntryBody): Promise<LedgerEntry> {
     await this.beforeAppend(body);
-    if (ledgerHead(parseEntryChain(this.texts)).hash !== after.hash) throw new LedgerMoved(after.number + 1);
+    if (ledgerHead(parseEntryChain(this.texts)).hash !== after.hash) throw new LedgerConflictError(after.number + 1);
     const entry = createNextEntry(
       after,
       new Date(Date.UTC(2026, 0, 1, 12, 0, this.seconds++)).toISOString(),
@@ -43,7 +43,7 @@ export class MemoryLedger implements Ledger {
     return entry;
   }
 
-  lock(): Promise<HeldLock | OtherLockHolder> {
+  lock(): Promise<HeldLedgerLock | OtherLockHolder> {
     if (this.holder) return Promise.resolve(this.holder);
     this.holder = { held: false, who: "operator@laptop, process 1", since: "2026-01-01T12:00:00.000Z" };
     this.lost = new AbortController();

@@ -2,7 +2,7 @@
 import { Duration } from "../../../contracts/units";
 import { cutoverCommand } from "../../../scripts/migration/cutover/command";
 import { cutoverSettings } from "../../../scripts/migration/cutover/settings";
-import { listUnfinished } from "../../../scripts/procedure/claims";
+import { describeUnfinishedClaims } from "../../../scripts/procedure/claims";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
@@ -41,7 +41,7 @@ export class Operator {
         settings: cutoverSettings(env),
         dataMoveVerdict: () => Promise.resolve(this.dataMove),
         claim: (direction) => claimsIn(this.kv).take(direction === "forward" ? "cutover" : "roll-back", "cutover"),
-        listOtherProcedures: async () => listUnfinished(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
+        listOtherProcedures: async () => describeUnfinishedClaims(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
         endClaim: () => claimsIn(this.kv).end("cutover"),
         world: () => this.world,
       }),

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createChangeDetector } from "../../../scripts/migration/cutover/world/plans";
+import { createStackChangeDetector } from "../../../scripts/migration/cutover/world/plans";
 
 const home = process.cwd();
 let folder: string;
@@ -17,7 +17,7 @@ afterEach(() => {
 
 test("the stacks are synthesized once, before the first plan", async () => {
   const app = join("cdktf.out", "stacks", "app", "cdk.tf.json");
-  const hasChanges = createChangeDetector("production", { hasChanges: async () => existsSync(app) });
+  const hasChanges = createStackChangeDetector("production", { hasChanges: async () => existsSync(app) });
   expect(await hasChanges("app")).toBe(true);
   rmSync(app);
   expect(await hasChanges("app")).toBe(false);
@@ -26,7 +26,7 @@ test("the stacks are synthesized once, before the first plan", async () => {
 test("the synth runs in another process; if it fails, its message is passed on and nothing is planned", async () => {
   writeFileSync("gvfx.broken.ts", "throw new Error(`read by a child of ${process.ppid}.`);");
   const terraform = { hasChanges: jest.fn() };
-  const error = await createChangeDetector("broken", terraform)("app").catch(String);
+  const error = await createStackChangeDetector("broken", terraform)("app").catch(String);
   expect(error).toContain(`read by a child of ${process.pid}.`);
   expect(error).not.toContain("synth.cjs");
   expect(terraform.hasChanges).not.toHaveBeenCalled();

@@ -1,4 +1,4 @@
-import { checkPlans } from "../../../scripts/migration/cutover/world/plans";
+import { checkStacksForChanges } from "../../../scripts/migration/cutover/world/plans";
 import { RunFailed } from "../../../scripts/systems/run";
 
 const signal = new AbortController().signal;
@@ -6,7 +6,7 @@ const signal = new AbortController().signal;
 test("every stack is planned, even after one fails, and Terraform's message is passed on", async () => {
   const said =
     "Initializing...\n╷\n│ Error: Unable to find remote state\n│ \n│   with data.terraform_remote_state.x\n╵\n";
-  const plans = await checkPlans({
+  const plans = await checkStacksForChanges({
     stacks: ["foundation", "data-plane", "app", "cutover"],
     signal,
     hasChanges: (stack) =>
@@ -29,7 +29,7 @@ test("every stack is planned, even after one fails, and Terraform's message is p
 test("nothing more is planned after an interrupt", async () => {
   const planned: string[] = [];
   await expect(
-    checkPlans({
+    checkStacksForChanges({
       stacks: ["a", "b"],
       signal: AbortSignal.abort(),
       hasChanges: (stack) => Promise.resolve(planned.push(stack) > 0),

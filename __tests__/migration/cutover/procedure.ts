@@ -1,7 +1,7 @@
 /** Runs the real steps on the world double, as `gvfx cutover` would. */
 import { Duration } from "../../../contracts/units";
-import { runCutover, type ExecutionResult } from "../../../scripts/migration/cutover/procedure";
-import type { Direction } from "../../../scripts/migration/cutover/ledger-entry";
+import { runCutover, type CutoverRunResult } from "../../../scripts/migration/cutover/procedure";
+import type { CutoverDirection } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import { CUTOVER_CLAIM_ID } from "../../../scripts/migration/cutover/half-done";
 import type { Claims } from "../../../scripts/procedure/claims";
@@ -46,7 +46,7 @@ export const FORWARD = order.forward.map(({ id }) => id);
 export async function perform(
   ledger: MemoryLedger,
   world: FakeWorld,
-  direction: Direction = "forward",
+  direction: CutoverDirection = "forward",
   {
     data = false,
     accept = {},
@@ -63,7 +63,7 @@ export async function perform(
     readonly accept?: Readonly<Record<string, string>>;
     readonly lines?: string[];
   } = {},
-): Promise<ExecutionResult> {
+): Promise<CutoverRunResult> {
   const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { order, data })));
   return runCutover({
     plan,

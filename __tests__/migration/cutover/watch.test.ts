@@ -3,7 +3,7 @@ import { LONGEST_GAP } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
-import { FAILOVER_BUDGET, measureWatch } from "../../../scripts/migration/cutover/watch-progress";
+import { FAILOVER_BUDGET, computeWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
 import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/world/acceptance";
 import { FakeWorld } from "./fake-world";
 import { Operator } from "./operator";
@@ -113,6 +113,6 @@ test.each<readonly [string, Record<number, string>, number, number | undefined]>
     at: new Date(Number(second) * 1_000).toISOString(),
     ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
   }));
-  const { healthyMs, breach } = measureWatch(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
+  const { healthyMs, breach } = computeWatchProgress(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
   expect([healthyMs / 1_000, breach && breach.at / 1_000]).toEqual([healthy, breachAt]);
 });

@@ -1,7 +1,7 @@
 /** Tests how a cutover uses the lease, on the same Consul double as the lease commands' tests. */
 import { connect } from "../../../scripts/systems/connect";
 import { createWorkerLease } from "../../../scripts/migration/cutover/world/worker-lease";
-import { leaseAccess, leaseCommandHints } from "../../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { WorkerLease } from "../../../scripts/migration/cutover/world";
 import { Interrupted } from "../../../scripts/command/errors";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
@@ -15,7 +15,8 @@ beforeEach(async () => {
   consul = await new ConsulDouble().start();
   consul.set(OWNER, "nomad");
   lease = createWorkerLease(
-    leaseAccess(connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => "")).sources,
+    createWorkerLeaseClients(connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""))
+      .sources,
     leaseCommandHints(production),
   );
 });
@@ -54,7 +55,7 @@ test("only the owner is set for a side that takes no lease; planted: a concurren
   await lease.assign("legacy");
   await lease.assign("legacy");
   expect(consul.keys.get(OWNER)?.value).toBe("legacy");
-  const { sources } = leaseAccess(
+  const { sources } = createWorkerLeaseClients(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   const raced = createWorkerLease(

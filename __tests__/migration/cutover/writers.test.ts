@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseWorkerList, workerListScript } from "../../../scripts/migration/cutover/world/worker-list";
+import { parseWorkerList, buildListWorkersScript } from "../../../scripts/migration/cutover/world/worker-list";
 
 describe("on this machine", () => {
   let folder: string;
@@ -51,7 +51,7 @@ describe("on this machine", () => {
   }
   /** Returns only the workers that these tests started. Others may be running on this machine. */
   function seen(hosts: readonly string[] = ["127.0.0.1"]) {
-    const { stdout, status } = spawnSync("sh", ["-s"], { input: workerListScript(hosts), encoding: "utf8" });
+    const { stdout, status } = spawnSync("sh", ["-s"], { input: buildListWorkersScript(hosts), encoding: "utf8" });
     expect(status).toBe(0);
     const pids = new Set(running.map(({ pid }) => pid));
     const parents = new Map([...stdout.matchAll(/^process (\d+) (\d+)$/gm)].map(([, pid, parent]) => [pid, parent]));

@@ -2,8 +2,8 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
-import { createAnnouncer } from "../../../scripts/migration/data-move/world/announce";
-import { createLegacyApiClient, TradingImpossible } from "../../../scripts/systems/app/trading";
+import { createFreezeAnnouncer } from "../../../scripts/migration/data-move/world/announce";
+import { createLegacyApiClient, TradingStoreUnavailable } from "../../../scripts/systems/app/trading";
 import { createMoveConsulKeys } from "../../../scripts/migration/data-move/world/keys";
 import { problem } from "../../command/problem";
 
@@ -41,7 +41,7 @@ async function serve(
 }
 
 /** Matches the error for an unexpected response status. */
-const answered = (status: number): Error => expect.objectContaining({ name: "UnexpectedAnswer", status }) as Error;
+const answered = (status: number): Error => expect.objectContaining({ name: "UnexpectedResponse", status }) as Error;
 
 const api = (address: string, token?: string) => createLegacyApiClient(address, async () => token);
 
@@ -53,9 +53,9 @@ test("the kill switch is read from the stored configuration, and the app's fallb
   const failing = await serve({
     "GET /agent/config": { id: "local-fallback", kill_switch: false, kill_switch_reason: null },
   });
-  await expect(api(failing.address).killSwitch()).rejects.toThrow(TradingImpossible);
+  await expect(api(failing.address).killSwitch()).rejects.toThrow(TradingStoreUnavailable);
   const broken = await serve({ "GET /agents": 500 });
-  await expect(api(broken.address).agents()).rejects.toThrow(TradingImpossible);
+  await expect(api(broken.address).agents()).rejects.toThrow(TradingStoreUnavailable);
 });
 
 test("a kill switch change that had no effect is an error, and so is an unexpected response", async () => {
@@ -159,7 +159,7 @@ describe("Consul", () => {
 test("an announcement has the format of an alert; an unreachable receiver gives a message, never a failure", async () => {
   const { address, heard } = await serve({ "POST /alerts": {} });
   const say = (destination: string, token?: string) =>
-    createAnnouncer({
+    createFreezeAnnouncer({
       alerts: { destination },
       reach: (url) => url,
       environment: "lab",

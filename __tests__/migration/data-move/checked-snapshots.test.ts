@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createCachingValidator } from "../../../scripts/migration/data-move/world/snapshot-validator";
-import type { Problem } from "../../../scripts/data/snapshot/types";
+import type { SnapshotProblem } from "../../../scripts/data/snapshot/types";
 
 test("a valid file is checked once, a changed file again, and a file with problems every time", async () => {
   const folder = mkdtempSync(join(tmpdir(), "checked-"));
   try {
     const file = join(folder, "a.zip");
-    let [looks, problems]: [number, Problem[]] = [0, []];
+    let [looks, problems]: [number, SnapshotProblem[]] = [0, []];
     const check = createCachingValidator({}, async (path) => ({
       path,
       bytes: ++looks,

@@ -1,5 +1,5 @@
 /** Runs moves in memory, with a journal that survives the death of its writer. */
-import type { JournalEntry, Journal, NewEntry } from "../../../scripts/migration/data-move/journal";
+import type { JournalEntry, Journal, NewJournalEntry } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
@@ -32,7 +32,7 @@ export class MemoryJournal implements Journal {
     return this.lines;
   }
 
-  append(entry: NewEntry): void {
+  append(entry: NewJournalEntry): void {
     if (this.world.dead) throw new Killed();
     this.lines.push({
       at: new Date(Date.parse("2026-02-01T12:00:00Z") + this.lines.length * 1_000).toISOString(),

@@ -1,7 +1,11 @@
 /** The estimate of the trading halt, against the halt of a move in memory whose operations take time. */
 import { Duration } from "../../../contracts/units";
 import { estimateSnapshotBytes } from "../../../scripts/data/convex/size";
-import { estimateHalt, type HaltEstimate, type MoveMeasurement } from "../../../scripts/migration/data-move/estimate";
+import {
+  estimateTradingHalt,
+  type TradingHaltEstimate,
+  type MoveMeasurement,
+} from "../../../scripts/migration/data-move/estimate";
 import type { JournalEntry } from "../../../scripts/migration/data-move/journal";
 import { readMeasurements } from "../../../scripts/migration/data-move/measurements";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
@@ -15,7 +19,7 @@ import { Operator } from "./operator";
 const GB = 1e9;
 const QUIET = Duration.seconds(75);
 const convex = (gigabytes: number) => ({ convexBytes: gigabytes * GB, postgresBytes: 0 });
-const stepOf = ({ steps }: HaltEstimate, id: string) => steps.find(({ step }) => step === id);
+const stepOf = ({ steps }: TradingHaltEstimate, id: string) => steps.find(({ step }) => step === id);
 
 /** Legacy's Convex holds 5 GB, an export of either side takes 10 minutes and an import an hour. */
 function largeWorld(): FakeWorld {
@@ -37,16 +41,16 @@ function largeWorld(): FakeWorld {
 
 async function dryRun(operator: Operator) {
   const { code, out } = await operator.types("move", "--dry-run", "--json");
-  return { code, ...(JSON.parse(out) as { estimate: HaltEstimate; estimateError?: string }) };
+  return { code, ...(JSON.parse(out) as { estimate: TradingHaltEstimate; estimateError?: string }) };
 }
 
 test("without a measurement every step has a reference rate, and follows the size", () => {
-  const [small, large] = [1, 10].map((size) => estimateHalt(convex(size), QUIET, []));
+  const [small, large] = [1, 10].map((size) => estimateTradingHalt(convex(size), QUIET, []));
   expect(large.steps.map(({ step, basis }) => `${step} ${basis}`)).toEqual(
     ["export", "import", "validate", "compare", "evidence"].map((step) => `${step} reference`),
   );
   expect(large.seconds - large.fixedSeconds).toBe(10 * (small.seconds - small.fixedSeconds));
-  expect(estimateHalt(convex(1), Duration.seconds(5), []).seconds).toBe(small.seconds - 70);
+  expect(estimateTradingHalt(convex(1), Duration.seconds(5), []).seconds).toBe(small.seconds - 70);
 });
 
 test("the newest measurement of a step counts, unless it was of far less data", () => {
@@ -57,7 +61,7 @@ test("the newest measurement of a step counts, unless it was of far less data", 
     { move: "newer", size: convex(2), seconds: { import: 600 } },
     { move: "older", size: convex(4), seconds: { import: 9 } },
   ];
-  const estimate = estimateHalt(convex(4), QUIET, measurements);
+  const estimate = estimateTradingHalt(convex(4), QUIET, measurements);
   expect(stepOf(estimate, "import")).toEqual({ step: "import", seconds: 1_200, basis: "move", measuredBy: "newer" });
   expect(stepOf(estimate, "export")).toMatchObject({ basis: "trial", measuredBy: "stopped early" });
   expect(stepOf(estimate, "export")!.seconds).toBeGreaterThan(2_000);
@@ -117,7 +121,7 @@ test("a large Postgres beside a small Convex counts, and its copy gets the downt
     return copy();
   };
   await performMove(options(world, new MemoryJournal(world), { settings }));
-  const { seconds } = stepOf(estimateHalt({ convexBytes: 0, postgresBytes: 50 * GB }, QUIET, []), "timescale")!;
+  const { seconds } = stepOf(estimateTradingHalt({ convexBytes: 0, postgresBytes: 50 * GB }, QUIET, []), "timescale")!;
   expect(seconds).toBeGreaterThan(600);
   expect(allowedSeconds).toBeGreaterThan(2 * seconds);
 });

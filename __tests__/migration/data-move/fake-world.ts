@@ -1,12 +1,12 @@
 /** The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies. */
-import type { Halt } from "../../../runtime/guardian/halt-record";
+import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { createHash } from "node:crypto";
-import { TIMESCALE_URL_VARIABLE, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
+import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
 import { hasAssignment } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import type { Clock, ConvexSide, MoveEvidence, MoveWorld } from "../../../scripts/migration/data-move/world";
-import { TradingImpossible, type KillSwitch } from "../../../scripts/systems/app/trading";
-import type { WriterProcess } from "../../../scripts/systems/legacy/types";
+import type { Clock, ConvexAdminClient, MoveEvidence, MoveWorld } from "../../../scripts/migration/data-move/world";
+import { TradingStoreUnavailable, type KillSwitch } from "../../../scripts/systems/app/trading";
+import type { DatabaseWriterProcess } from "../../../scripts/systems/legacy/types";
 import type { SnapshotReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
 import { environment as example } from "../../jobs/worked-example";
@@ -54,13 +54,13 @@ export interface ConvexState {
 }
 
 export interface State {
-  running: Record<WriterProcess, boolean>;
+  running: Record<DatabaseWriterProcess, boolean>;
   files: Record<string, string>;
   source: ConvexState;
   target: ConvexState;
   killSwitch: KillSwitch;
   /** The operator's trading halt, as stored in Consul. */
-  halt?: Halt;
+  halt?: TradingHalt;
   openOrders: number;
   evidence: MoveEvidence;
   /** The holder of the Consul lock. */
@@ -113,11 +113,11 @@ export class FakeWorld implements MoveWorld {
     importChanges?: string;
     exportDamaged?: boolean;
     strangerWrites?: boolean;
-    comesBack?: WriterProcess;
+    comesBack?: DatabaseWriterProcess;
     workerWritesNothing?: boolean;
     ordersStay?: boolean;
-    otherPid?: WriterProcess;
-    stranger?: WriterProcess;
+    otherPid?: DatabaseWriterProcess;
+    stranger?: DatabaseWriterProcess;
     hidesEnvironment?: boolean;
     unready?: string[];
     unwritableKeys?: string[];
@@ -135,8 +135,8 @@ export class FakeWorld implements MoveWorld {
   private time = Date.parse("2026-02-01T12:00:00Z");
   readonly host: MoveWorld["host"];
   readonly api: MoveWorld["api"];
-  readonly source: ConvexSide;
-  readonly target: ConvexSide;
+  readonly source: ConvexAdminClient;
+  readonly target: ConvexAdminClient;
   readonly snapshots: MoveWorld["snapshots"];
   readonly keys: MoveWorld["keys"];
   readonly app: MoveWorld["app"];
@@ -308,7 +308,7 @@ export class FakeWorld implements MoveWorld {
 
   private mustTrade(): void {
     this.mustRun();
-    if (this.faults.tradingImpossible) throw new TradingImpossible(this.faults.tradingImpossible);
+    if (this.faults.tradingImpossible) throw new TradingStoreUnavailable(this.faults.tradingImpossible);
   }
 
   private envValue(path: string, key: string): string | undefined {
@@ -316,9 +316,9 @@ export class FakeWorld implements MoveWorld {
   }
 
   private writer(
-    name: WriterProcess,
+    name: DatabaseWriterProcess,
   ): MoveWorld["host"] extends { inspect(): Promise<infer S> }
-    ? S extends { writers: Readonly<Record<WriterProcess, infer W>> }
+    ? S extends { writers: Readonly<Record<DatabaseWriterProcess, infer W>> }
       ? W
       : never
     : never {
@@ -344,7 +344,7 @@ export class FakeWorld implements MoveWorld {
   private fromFiles(): Record<string, string> {
     return Object.fromEntries(
       [...SETTINGS.envFiles].reverse().flatMap((path) =>
-        [TIMESCALE_URL_VARIABLE, ...TIMESCALE_SWITCHES].flatMap((key) => {
+        [TIMESCALE_URL_VARIABLE, ...TIMESCALE_STORE_FLAGS].flatMap((key) => {
           const value = this.envValue(path, key);
           return value ? [[key, value] as const] : [];
         }),
@@ -352,7 +352,7 @@ export class FakeWorld implements MoveWorld {
     );
   }
 
-  private convex(side: "legacy" | "nomad", state: ConvexState): ConvexSide {
+  private convex(side: "legacy" | "nomad", state: ConvexState): ConvexAdminClient {
     const rowsOf = (): Rows => state.rows;
     return this.mortal(side, {
       side,

@@ -1,5 +1,5 @@
 /** Tests the guards of a move that includes the database of TIMESCALE_URL, each with the defect that it must catch. */
-import { TRADING_STORE_VARIABLE, TIMESCALE_SWITCHES } from "../../../scripts/systems/legacy/variables";
+import { TRADING_STORE_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
 import { problems } from "./drive";
 import { FakeWorld, NEW_URL } from "./fake-world";
 import { moved, Operator, stops } from "./operator";
@@ -173,9 +173,9 @@ describe("the database of TIMESCALE_URL", () => {
 });
 
 test("legacy's switches and the platform's are equal, or nothing is moved", async () => {
-  const told = await problems(() => undefined, { switchesOn: TIMESCALE_SWITCHES });
-  expect(told.map((text) => TIMESCALE_SWITCHES.filter((key) => text.includes(key)))).toEqual(
-    TIMESCALE_SWITCHES.map((key) => [key]),
+  const told = await problems(() => undefined, { switchesOn: TIMESCALE_STORE_FLAGS });
+  expect(told.map((text) => TIMESCALE_STORE_FLAGS.filter((key) => text.includes(key)))).toEqual(
+    TIMESCALE_STORE_FLAGS.map((key) => [key]),
   );
   expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, timescaleWorld())).toEqual([]);
   expect(await problems(() => undefined, {}, timescaleWorld())).toEqual([

@@ -18,8 +18,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { createHostImportsReader } from "../../../scripts/migration/data-move/world/host-convex";
-import { createLegacyHostClient, type HostCommands } from "../../../scripts/systems/legacy/host";
+import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/world/host-convex";
+import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
 
 // Starting a shell can take a second on a busy machine.
 
@@ -43,7 +43,7 @@ const run = async (script: string): Promise<string[]> => {
   return stdout.split("\n").filter(Boolean);
 };
 
-const host = (commands: Partial<HostCommands> = {}) =>
+const host = (commands: Partial<LegacyProcessSettings> = {}) =>
   createLegacyHostClient(
     {
       checkout,
@@ -266,7 +266,7 @@ describe("a Convex queried from the host", () => {
     await new Promise((done) => server.once("listening", done));
     try {
       const { port } = server.address() as AddressInfo;
-      const ids = await createHostImportsReader({ checkout, adminKey: async () => 'an "odd\\key|01ab', run })(
+      const ids = await createRemoteConvexImportLister({ checkout, adminKey: async () => 'an "odd\\key|01ab', run })(
         `http://127.0.0.1:${port}`,
       );
       return { ids, asked };
@@ -302,7 +302,7 @@ describe("a Convex queried from the host", () => {
 
   test("is an error when it is unreachable", async () => {
     await expect(
-      createHostImportsReader({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9"),
+      createRemoteConvexImportLister({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9"),
     ).rejects.toThrow(/curl: \(7\)/);
   });
 });

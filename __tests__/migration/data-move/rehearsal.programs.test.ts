@@ -9,10 +9,10 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Duration, Size } from "../../../contracts/units";
-import { Exchange } from "../../../lab/doubles/exchange/app";
-import { formatEnvFile, legacyEnvironment } from "../../../lab/doubles/legacy/environment";
+import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
+import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/legacy/environment";
 import type { ConvexAccess } from "../../../scripts/systems/convex/access";
-import { convexCli } from "../../../scripts/systems/convex/cli";
+import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
@@ -24,8 +24,8 @@ import type { MoveEvidence, MoveWorld } from "../../../scripts/migration/data-mo
 import { createLegacyApiClient } from "../../../scripts/systems/app/trading";
 import { resolveAppSource } from "../../../scripts/migration/data-move/world/app-source";
 import { createCachingValidator } from "../../../scripts/migration/data-move/world/snapshot-validator";
-import { createConvexSide } from "../../../scripts/migration/data-move/world/convex-side";
-import { createHostImportsReader } from "../../../scripts/migration/data-move/world/host-convex";
+import { createConvexAdminClient } from "../../../scripts/migration/data-move/world/convex-side";
+import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/world/host-convex";
 import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
@@ -65,7 +65,7 @@ const runAt =
 
 /** Serves only the exchange double's REST API. Without a stream, the worker polls. */
 async function serveExchange(): Promise<Server> {
-  const exchange = new Exchange(() => []);
+  const exchange = new ExchangeDouble(() => []);
   const server = createHttpServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on("data", (chunk: Buffer) => chunks.push(chunk));
@@ -108,10 +108,10 @@ describeWithBun("a move between two doubles of Convex", () => {
     instanceName: async () => "tv-goldviewfx",
   });
   const opened = (side: "legacy" | "nomad", process: Process) =>
-    createConvexSide(
+    createConvexAdminClient(
       {
         instance: new ConvexInstance(access(side, process)),
-        cli: convexCli(access(side, process), { variables: globalThis.process.env }),
+        cli: createConvexCli(access(side, process), { variables: globalThis.process.env }),
       },
       {
         recordFolder: join(folder, "imports"),
@@ -143,7 +143,7 @@ describeWithBun("a move between two doubles of Convex", () => {
       join(checkout, "backend/src/jobs/worker.ts"),
       `import ${JSON.stringify(join(ROOT, "lab/doubles/backend/jobs/worker.ts"))};\n`,
     );
-    const { backend } = legacyEnvironment(
+    const { backend } = buildLegacyEnvironment(
       {
         LEGACY_ENV_CONVEX_URL: source.url,
         // This move has no Postgres: everything is in Convex.
@@ -201,7 +201,11 @@ describeWithBun("a move between two doubles of Convex", () => {
         { cache: join(folder, "cache"), variables: process.env },
       ),
       timescale: undefined,
-      importsFromHost: createHostImportsReader({ checkout, adminKey: async () => target.key(), run: runAt(folder) }),
+      importsFromHost: createRemoteConvexImportLister({
+        checkout,
+        adminKey: async () => target.key(),
+        run: runAt(folder),
+      }),
       announce: async () => undefined,
       clock: { now: () => new Date(), wait: (ms) => new Promise((done) => setTimeout(done, ms)) },
     };

@@ -2,7 +2,7 @@
  * One legacy host, one Consul, one ledger and two Convexes, shared by the real procedures: the data move and the
  * cutover see the same state. The legacy worker does not use the lease, which is the case that can go wrong.
  */
-import type { Direction } from "../../../scripts/migration/cutover/ledger-entry";
+import type { CutoverDirection } from "../../../scripts/migration/cutover/ledger-entry";
 import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { CUTOVER_CLAIM_ID } from "../../../scripts/migration/cutover/half-done";
 import type { Ledger } from "../../../scripts/migration/cutover/ledger";
@@ -180,7 +180,7 @@ export class Machines {
   async cutover(
     process: Process,
     processes: Processes,
-    direction: Direction,
+    direction: CutoverDirection,
     kept: readonly StoredMove[],
     data = false,
   ): Promise<void> {

@@ -1,6 +1,6 @@
 /** A command that applies the stack in the current folder, with the frame and the terminal handling of gvfx. */
 import { Command } from "commander";
-import { createActionFactory } from "../../../scripts/systems/command-context";
+import { createCommandActionFactory } from "../../../scripts/systems/command-context";
 import { runToCompletion } from "../../../scripts/command/exit";
 import { tolerateClosedOutput } from "../../../scripts/command/interrupt";
 import { promptLine } from "../../../scripts/command/terminal";
@@ -9,7 +9,7 @@ import { environment } from "../../jobs/worked-example";
 
 /** The command whose use of Terraform is imitated, or "prompt". */
 const mode = process.argv[2];
-const frame = createActionFactory(
+const frame = createCommandActionFactory(
   () => environment,
   {},
   mode === "lab up" ? {} : { interrupt: { notice: () => "interrupted" } },

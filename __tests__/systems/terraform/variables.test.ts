@@ -1,5 +1,5 @@
 /** Tests the environment variables with which Terraform authenticates. */
-import { stackVariables } from "../../../scripts/systems/connect";
+import { terraformCredentialVariables } from "../../../scripts/systems/connect";
 import { environment } from "../../jobs/worked-example";
 
 test("TFE_TOKEN is used for the environment's state host, unless that host has its own token", () => {
@@ -13,11 +13,11 @@ test("TFE_TOKEN is used for the environment's state host, unless that host has i
   const before = { ...process.env };
   try {
     process.env.TFE_TOKEN = "any host's";
-    expect(stackVariables({ ...environment, backend }, "app")).toMatchObject({
+    expect(terraformCredentialVariables({ ...environment, backend }, "app")).toMatchObject({
       TF_TOKEN_tfe_example__org_com: "any host's",
     });
     process.env.TF_TOKEN_tfe_example__org_com = "its own";
-    expect(stackVariables({ ...environment, backend }, "app")).toMatchObject({
+    expect(terraformCredentialVariables({ ...environment, backend }, "app")).toMatchObject({
       TF_TOKEN_tfe_example__org_com: "its own",
     });
   } finally {
@@ -26,5 +26,5 @@ test("TFE_TOKEN is used for the environment's state host, unless that host has i
 });
 
 test("an exported NOMAD_CACERT is removed, because the provider refuses it beside the stack's CA", () => {
-  expect({ NOMAD_CACERT: "ca.pem", ...stackVariables(environment, "app") }.NOMAD_CACERT).toBeUndefined();
+  expect({ NOMAD_CACERT: "ca.pem", ...terraformCredentialVariables(environment, "app") }.NOMAD_CACERT).toBeUndefined();
 });

@@ -2,7 +2,7 @@
 import { FEEDS, type Feed } from "../../../contracts/markets";
 
 import type { BingxClient } from "./bingx";
-import type { Row, Store } from "./store";
+import type { Row, BackendStore } from "./store";
 
 const REST_SOURCE = "bingx_rest";
 /** Largest `limit` that the app requests, by kind of data. */
@@ -153,7 +153,7 @@ export const FEED_FETCHERS: Readonly<Record<Exclude<Feed, "candles">, FeedFetche
  * Writes a feed's rows, of any pairs, in one mutation. As in the app, order books are inserted and all other rows
  * upserted.
  */
-export async function writeRows(store: Store, feed: Feed, rows: readonly Row[]): Promise<void> {
+export async function writeFeedRows(store: BackendStore, feed: Feed, rows: readonly Row[]): Promise<void> {
   if (rows.length === 0) return;
   if (feed === "orderbook")
     await store.mutation("data:write", { table: FEEDS.orderbook, action: "insert", payload: rows, select: ["id"] });

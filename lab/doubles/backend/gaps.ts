@@ -30,7 +30,7 @@ function addEventToSummary(summary: GapSummary, event: Row): void {
 /**
  * Returns the body of GET /ops/gaps/health. With no gap events, the body equals the app's response to a store failure.
  */
-export function summarizeGapHealth(events: readonly Row[], nowMs: number): object {
+export function summarizeMarketDataGaps(events: readonly Row[], nowMs: number): object {
   const totals = emptySummary();
   const grouped = (field: "pair" | "source_type"): object[] => {
     const groups = new Map<string, GapSummary>();

@@ -1,9 +1,9 @@
 /** One-off REST ingestion of pairs and feeds, for POST .../backfill and .../refresh. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { BingxClient } from "./bingx";
-import { fetchCandleRows, intervalToMs, FEED_FETCHERS, writeRows } from "./feeds";
-import { recordLastSeen } from "./source-status";
-import { updateRows, equalsFilter, type Row, type Store } from "./store";
+import { fetchCandleRows, intervalToMs, FEED_FETCHERS, writeFeedRows } from "./feeds";
+import { recordSourcesLastSeen } from "./source-status";
+import { updateRows, equalsFilter, type Row, type BackendStore } from "./store";
 
 /**
  * Pseudo feed name whose ingestion run the app uses as a database lock, so that only one backfill or refresh runs at a
@@ -14,7 +14,7 @@ const LOCK_FEED = "__bingx_cycle_lock__";
  * `source_id` of the ingestion runs that the API starts. The worker double always has a run open, so sharing its id
  * would block the API's runs forever.
  */
-export const MANUAL_SOURCE_ID = "manual";
+export const MANUAL_INGESTION_SOURCE_ID = "manual";
 /** Caps a backfill at 25,000 candles per pair and interval, which is more than a lab needs. */
 const MAX_BACKFILL_BATCHES = 50;
 
@@ -30,7 +30,7 @@ export interface IngestOptions {
 }
 
 /** A pair and the number of rows written per feed, under the app's keys, such as "openInterestInserted". */
-export type PairSummary = { readonly pair: string } & Readonly<Record<string, number | string>>;
+export type PairIngestionSummary = { readonly pair: string } & Readonly<Record<string, number | string>>;
 
 const insertedCountKey = (feed: Feed): string =>
   feed === "ticker" ? "tickersInserted" : `${feed.replace(/_./g, (letter) => letter[1].toUpperCase())}Inserted`;
@@ -45,12 +45,12 @@ interface StartIfIdleResult {
  * @returns a summary for each pair, or an empty array if another ingestion holds the lock
  * @throws Error if the exchange or the store fails; the runs are then marked as failed
  */
-export async function ingest(
-  store: Store,
+export async function ingestMarketData(
+  store: BackendStore,
   bingx: BingxClient,
   options: IngestOptions,
   now: () => number,
-): Promise<PairSummary[]> {
+): Promise<PairIngestionSummary[]> {
   const { created, run: lock } = await store.mutation<StartIfIdleResult>("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
@@ -80,7 +80,7 @@ export async function ingest(
     for (const feed of FEED_NAMES) {
       const run = await store.mutation<{ id: string }>("ingestion_runs:create", {
         source_type: "bingx",
-        source_id: MANUAL_SOURCE_ID,
+        source_id: MANUAL_INGESTION_SOURCE_ID,
         feed,
         trigger: "manual",
         status: "running",
@@ -88,7 +88,7 @@ export async function ingest(
       runs.push({ feed, id: run.id });
       await updateRows(store, "ingestion_runs", [equalsFilter("id", run.id)], { instance: options.instance });
     }
-    const summaries: PairSummary[] = [];
+    const summaries: PairIngestionSummary[] = [];
     for (const pair of options.pairs) summaries.push(await ingestPair(store, bingx, pair, options, totals, now));
     await finish("succeeded", null);
     return summaries;
@@ -100,7 +100,7 @@ export async function ingest(
 
 /** Returns the open time of a pair's oldest ("asc") or newest ("desc") stored candle, or undefined if there is none. */
 async function findBoundaryCandleTime(
-  store: Store,
+  store: BackendStore,
   pair: string,
   interval: string,
   order: "asc" | "desc",
@@ -110,19 +110,19 @@ async function findBoundaryCandleTime(
 }
 
 async function ingestPair(
-  store: Store,
+  store: BackendStore,
   bingx: BingxClient,
   pair: string,
   { intervals, batches, backfill }: IngestOptions,
   totals: Map<string, number>,
   now: () => number,
-): Promise<PairSummary> {
+): Promise<PairIngestionSummary> {
   // The app's summary does not count order books.
   const counted = FEED_NAMES.filter((feed) => feed !== "orderbook");
   const written = new Map<Feed, number>(counted.map((feed) => [feed, 0]));
   const seen = new Map<Feed, ReadonlyMap<string, string>>();
   const write = async (feed: Feed, rows: readonly Row[]): Promise<void> => {
-    await writeRows(store, feed, rows);
+    await writeFeedRows(store, feed, rows);
     totals.set(feed, (totals.get(feed) ?? 0) + rows.length);
     if (written.has(feed)) written.set(feed, written.get(feed)! + rows.length);
     seen.set(feed, new Map([[pair, new Date(now()).toISOString()]]));
@@ -152,6 +152,6 @@ async function ingestPair(
     }
   }
   for (const feed of FEED_NAMES) if (feed !== "candles") await write(feed, await FEED_FETCHERS[feed](bingx, pair));
-  await recordLastSeen(store, seen, now());
+  await recordSourcesLastSeen(store, seen, now());
   return { pair, ...Object.fromEntries([...written].map(([feed, count]) => [insertedCountKey(feed), count])) };
 }

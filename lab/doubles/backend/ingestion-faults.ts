@@ -37,7 +37,7 @@ interface IngestionPeriod {
   readonly run: IngestionRun;
 }
 
-export interface Overlap {
+export interface IngestionOverlap {
   readonly series: string;
   readonly instances: readonly [string, string];
   readonly from: string;
@@ -45,7 +45,7 @@ export interface Overlap {
   readonly ms: number;
 }
 
-export interface Gap {
+export interface IngestionGap {
   readonly series: string;
   readonly from: string;
   readonly to: string;
@@ -100,7 +100,7 @@ function groupPeriodsBySeries(runs: readonly IngestionRun[]): Map<string, Ingest
 }
 
 /** Returns the periods in which two workers ingested the same source, feed and pair. Adjacent periods are merged. */
-export function findOverlaps(runs: readonly IngestionRun[]): Overlap[] {
+export function findIngestionOverlaps(runs: readonly IngestionRun[]): IngestionOverlap[] {
   const found = new Map<string, { series: string; instances: readonly [string, string]; from: number; to: number }[]>();
   for (const list of groupPeriodsBySeries(runs).values()) {
     let open: IngestionPeriod[] = [];
@@ -147,11 +147,11 @@ export function findDuplicateRuns(runs: readonly IngestionRun[]): IngestionRun[]
  * Returns the periods longer than `longerThanMs` in which no worker ingested a series (source, feed and pair), between
  * the first and last ingestion run of that series.
  */
-export function findGaps(runs: readonly IngestionRun[], longerThanMs: number): Gap[] {
+export function findIngestionGaps(runs: readonly IngestionRun[], longerThanMs: number): IngestionGap[] {
   return [...groupPeriodsBySeries(runs).values()].flatMap((list) => {
     let covered = list[0].from;
-    return list.flatMap(({ series, from, to, run }): Gap[] => {
-      const found: Gap[] = [];
+    return list.flatMap(({ series, from, to, run }): IngestionGap[] => {
+      const found: IngestionGap[] = [];
       if (from - covered > longerThanMs)
         found.push({ series, from: toIsoTime(covered), to: toIsoTime(from), ms: from - covered, where: "between" });
       if ((run.max_pause_ms ?? 0) > longerThanMs)

@@ -5,8 +5,8 @@
 import { FEED_RECORDS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../convex/functions/feeds";
 import type { Validator } from "../convex/functions/validate";
-import type { Sql } from "../convex/store/sql";
-import type { Row, Store } from "./store";
+import type { SqlExecutor } from "../convex/store/sql";
+import type { Row, BackendStore } from "./store";
 
 interface Table {
   readonly name: string;
@@ -42,12 +42,12 @@ function postgresColumnType(field: string, validator: Validator): string {
 
 type QueryArguments = Readonly<Record<string, string | number | undefined>>;
 
-export class MarketStore implements Store {
+export class MarketStore implements BackendStore {
   private schema: Promise<unknown> | undefined;
 
   constructor(
-    private readonly convex: Store,
-    private readonly sql: Sql,
+    private readonly convex: BackendStore,
+    private readonly sql: SqlExecutor,
   ) {}
 
   query<T>(path: string, args: object): Promise<T> {

@@ -2,10 +2,10 @@
 import { openPostgres } from "../convex/store/postgres";
 import { MarketStore } from "./market-store";
 import type { BackendSettings } from "./settings";
-import { ConvexStore, type Store } from "./store";
+import { ConvexStore, type BackendStore } from "./store";
 import { TradingStore } from "./trading-store";
 
-export function openStore({ convexUrl, postgres, inPostgres }: BackendSettings): Store {
+export function openStore({ convexUrl, postgres, inPostgres }: BackendSettings): BackendStore {
   const convex = new ConvexStore(convexUrl);
   if (!inPostgres.marketData && !inPostgres.trading) return convex;
   const sql = openPostgres({ url: postgres.url, maxConnections: postgres.connections, tls: false }).reads;

@@ -43,11 +43,11 @@ export function findPair(text: string, pairs: readonly string[]): string | undef
 }
 
 /** Returns the pairs under which rows are stored, omitting aliases. */
-export const storedPairs = (pairs: readonly string[]): string[] =>
+export const omitAliasPairs = (pairs: readonly string[]): string[] =>
   pairs.filter((pair) => findPair(pair, pairs) === pair);
 
 /** Groups pairs by exchange symbol. A symbol has two pairs if the app trades one contract under two names. */
-export function pairsBySymbol(pairs: readonly string[]): Map<string, string[]> {
+export function groupPairsBySymbol(pairs: readonly string[]): Map<string, string[]> {
   const bySymbol = new Map<string, string[]>();
   for (const pair of pairs) bySymbol.set(exchangeSymbol(pair), [...(bySymbol.get(exchangeSymbol(pair)) ?? []), pair]);
   return bySymbol;

@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { isOn, STORE_SWITCHES } from "../../../contracts/app-store";
 import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
-import { isFault, type Fault } from "./faults";
+import { isBackendFault, type BackendFault } from "./faults";
 import { readPairsFromEnv } from "./pairs";
 
 type ProcessEnv = Readonly<Record<string, string | undefined>>;
@@ -52,7 +52,7 @@ export interface BackendSettings {
    * @default "convex"
    */
   readonly sink: "convex" | "none";
-  readonly fault: Fault;
+  readonly fault: BackendFault;
   readonly version: string;
 }
 
@@ -89,7 +89,7 @@ function findLabEnvViolations(env: ProcessEnv): string[] {
   const errors: string[] = [];
   if (env.LAB_INGEST_INTERVAL_MS !== undefined && !/^[1-9]\d*$/.test(env.LAB_INGEST_INTERVAL_MS))
     errors.push('LAB_INGEST_INTERVAL_MS is set to something else than whole milliseconds; use for example "100"');
-  if (env.LAB_FAULT !== undefined && !isFault(env.LAB_FAULT))
+  if (env.LAB_FAULT !== undefined && !isBackendFault(env.LAB_FAULT))
     errors.push("LAB_FAULT is set to something unknown; use none, crash, unhealthy or half");
   if (env.LAB_SINK !== undefined && env.LAB_SINK !== "none")
     errors.push("LAB_SINK is set to something unknown; use none, or leave it out");
@@ -140,7 +140,7 @@ export function readBackendSettings(service: "api" | "worker", env: ProcessEnv):
     metricsPrefix: text("METRICS_PREFIX"),
     sink: env.LAB_SINK === "none" ? "none" : "convex",
     ingestIntervalMs: Number(env.LAB_INGEST_INTERVAL_MS ?? "100"),
-    fault: isFault(env.LAB_FAULT) ? env.LAB_FAULT : "none",
+    fault: isBackendFault(env.LAB_FAULT) ? env.LAB_FAULT : "none",
     version: env.GVFX_DOUBLE_VERSION ?? env.LAB_VERSION ?? "unknown",
   };
 }

@@ -1,6 +1,6 @@
 /** Tracks when each pair's data was last received, in the app's table data_source_status. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
-import { queryRows, upsertRows, type Row, type Store } from "./store";
+import { queryRows, upsertRows, type Row, type BackendStore } from "./store";
 
 /** Returns the app's `source_type` values for a feed. */
 export const sourceTypesForFeed = (feed: Feed): readonly string[] =>
@@ -19,8 +19,8 @@ export const FRESHNESS_THRESHOLD_SECONDS: Readonly<Record<string, number>> = {
 };
 
 /** Upserts the last-seen times into data_source_status. @param seen ISO times by feed and pair */
-export async function recordLastSeen(
-  store: Store,
+export async function recordSourcesLastSeen(
+  store: BackendStore,
   seen: ReadonlyMap<Feed, ReadonlyMap<string, string>>,
   nowMs: number,
 ): Promise<void> {
@@ -43,7 +43,11 @@ export async function recordLastSeen(
  * Runs one pass of the app's data source monitor, for the source `trades` only: updates `updated_at` but not
  * `last_seen_at`.
  */
-export async function monitorSources(store: Store, pairs: readonly string[], nowMs: number): Promise<void> {
+export async function runDataSourceMonitor(
+  store: BackendStore,
+  pairs: readonly string[],
+  nowMs: number,
+): Promise<void> {
   const updated_at = new Date(nowMs).toISOString();
   const touched = pairs.map((pair) => ({ pair, source_type: "trades", updated_at }));
   await upsertRows(store, "data_source_status", touched, ["pair", "source_type"]);
@@ -63,7 +67,7 @@ export function freshnessStatus(
  * Returns the status of every source for every pair. As in the app, a source that was never seen and is not configured
  * is "ok".
  */
-export async function loadSourceStatuses(store: Store, pairs: readonly string[], nowMs: number): Promise<Row[]> {
+export async function loadSourceStatuses(store: BackendStore, pairs: readonly string[], nowMs: number): Promise<Row[]> {
   const [seen, configured] = await Promise.all([
     queryRows(store, "data_source_status"),
     queryRows(store, "data_source_configs"),

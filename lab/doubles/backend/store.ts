@@ -1,6 +1,6 @@
 /** HTTP client for Convex, and table operations like those of the app's repositories. */
 
-export interface Store {
+export interface BackendStore {
   /** @throws Error if Convex is unreachable or the function fails */
   query<T>(path: string, args: object): Promise<T>;
   /** @throws Error if Convex is unreachable or the function fails */
@@ -12,7 +12,7 @@ export type Row = Readonly<Record<string, unknown>>;
 /** Request timeout, far above any normal call. Without it, a hung Convex would block every caller. */
 const TIMEOUT_MS = 15_000;
 
-export class ConvexStore implements Store {
+export class ConvexStore implements BackendStore {
   constructor(
     private readonly url: string,
     private readonly fetcher: typeof fetch = fetch,
@@ -52,7 +52,7 @@ export const equalsFilter = (field: string, value: unknown): Filter => ({ field,
 
 /** Queries a table's rows, newest first if `newestBy` names a timestamp field. */
 export async function queryRows(
-  store: Store,
+  store: BackendStore,
   table: string,
   options: { readonly filters?: readonly Filter[]; readonly newestBy?: string; readonly limit?: number } = {},
 ): Promise<Row[]> {
@@ -67,14 +67,14 @@ export async function queryRows(
 }
 
 /** Inserts one row and returns it, including the fields that the store generated. */
-export async function insertRow(store: Store, table: string, row: object): Promise<Row> {
+export async function insertRow(store: BackendStore, table: string, row: object): Promise<Row> {
   const { data } = await store.mutation<{ data: Row[] }>("data:write", { table, action: "insert", payload: row });
   return data[0];
 }
 
 /** Updates the rows that match the filters, and returns them. */
 export async function updateRows(
-  store: Store,
+  store: BackendStore,
   table: string,
   filters: readonly Filter[],
   changes: object,
@@ -90,7 +90,7 @@ export async function updateRows(
 
 /** Inserts rows, or updates existing rows that have the same values in the `onConflict` fields. */
 export async function upsertRows(
-  store: Store,
+  store: BackendStore,
   table: string,
   payload: readonly object[],
   onConflict: readonly string[],

@@ -1,7 +1,7 @@
 /** Stores the agent configuration and trades in Postgres, as the app does with TIMESCALE_RL_OPS_ENABLED. */
 import { randomUUID } from "node:crypto";
-import type { Param, Sql } from "../convex/store/sql";
-import type { Filter, Row, Store } from "./store";
+import type { SqlParameter, SqlExecutor } from "../convex/store/sql";
+import type { Filter, Row, BackendStore } from "./store";
 
 const FLOAT_COLUMN = "double precision";
 const WRITE_TIME_COLUMN = "timestamptz NOT NULL DEFAULT now()";
@@ -63,13 +63,13 @@ interface DataCallArguments {
   readonly payload?: Row;
 }
 
-export class TradingStore implements Store {
+export class TradingStore implements BackendStore {
   private tablesCreated = false;
 
   /** @param fallback the store for all other tables */
   constructor(
-    private readonly fallback: Store,
-    private readonly sql: Sql,
+    private readonly fallback: BackendStore,
+    private readonly sql: SqlExecutor,
   ) {}
 
   async query<T>(path: string, args: object): Promise<T> {
@@ -95,7 +95,7 @@ export class TradingStore implements Store {
     return this.run(`${write} RETURNING row_to_json(t)::text AS json`, [...values, JSON.stringify(row)]);
   }
 
-  private async run<T>(statement: string, values: readonly Param[]): Promise<T> {
+  private async run<T>(statement: string, values: readonly SqlParameter[]): Promise<T> {
     if (!this.tablesCreated) {
       const definitions = Object.entries(TABLES).map(
         ([name, columns]) =>
@@ -115,7 +115,7 @@ export class TradingStore implements Store {
  * Returns a WHERE clause and its parameters. Supports only equality on text columns, which is all that the double
  * needs.
  */
-function whereClause(filters: readonly Filter[] = []): [string, Param[]] {
+function whereClause(filters: readonly Filter[] = []): [string, SqlParameter[]] {
   const conditions = filters.map(({ field }, index) => `${field} = $${index + 1}`);
   return [conditions.length > 0 ? `WHERE ${conditions.join(" AND ")}` : "", filters.map(({ value }) => String(value))];
 }

@@ -4,7 +4,7 @@
  */
 import { randomUUID } from "node:crypto";
 import type { BingxClient, OrderDetail } from "./bingx";
-import { equalsFilter, insertRow, queryRows, updateRows, type Row, type Store } from "./store";
+import { equalsFilter, insertRow, queryRows, updateRows, type Row, type BackendStore } from "./store";
 
 export interface AgentConfig extends Row {
   readonly id: string;
@@ -43,12 +43,16 @@ const AGENT_CONFIG_TABLE = "agent_configurations";
 const KILL_SWITCH_MESSAGE = "Kill switch enabled. Execution blocked.";
 
 /** Returns the newest agent configuration, inserting the default if there is none. */
-export async function loadAgentConfig(store: Store, pairs: readonly string[]): Promise<AgentConfig> {
+export async function loadAgentConfig(store: BackendStore, pairs: readonly string[]): Promise<AgentConfig> {
   const [config] = await queryRows(store, AGENT_CONFIG_TABLE, { newestBy: "updated_at", limit: 1 });
   return (config ?? (await insertRow(store, AGENT_CONFIG_TABLE, defaultAgentConfig(pairs)))) as AgentConfig;
 }
 
-export async function updateAgentConfig(store: Store, pairs: readonly string[], changes: object): Promise<AgentConfig> {
+export async function updateAgentConfig(
+  store: BackendStore,
+  pairs: readonly string[],
+  changes: object,
+): Promise<AgentConfig> {
   const { id } = await loadAgentConfig(store, pairs);
   const [changed] = await updateRows(store, AGENT_CONFIG_TABLE, [equalsFilter("id", id)], {
     ...changes,
@@ -80,7 +84,7 @@ export const newClientOrderId = (prefix: string): string => `${prefix}-${Date.no
  * @throws Error if the kill switch is on, the pair is not allowed, or the store or the exchange fails
  */
 export async function executeTrade(
-  store: Store,
+  store: BackendStore,
   bingx: BingxClient,
   config: AgentConfig,
   request: TradeRequest,
@@ -176,8 +180,8 @@ function executionStatusFields(detail: OrderDetail | undefined): object {
 }
 
 /** Updates every pending execution with its order status from the exchange. */
-export async function reconcileExecutions(
-  store: Store,
+export async function reconcileTradeExecutions(
+  store: BackendStore,
   bingx: BingxClient,
 ): Promise<{ checked: number; updated: number; errors: number }> {
   const pending = await queryRows(store, "trade_executions", {

@@ -9,7 +9,7 @@ import { rmSync } from "node:fs";
 import type { AddressInfo, Socket } from "node:net";
 import type { ApiDouble } from "./api";
 import { createTemporaryCa, type TemporaryCa } from "./certificate-authority";
-import { readUserData } from "./first-boot";
+import { parseTailnetJoinSettings } from "./first-boot";
 import { TailnetApiDouble } from "./tailnet-api";
 import { VultrApiDouble } from "./vultr-api";
 
@@ -47,7 +47,7 @@ export class CloudDouble {
       const boot = setTimeout(() => {
         this.bootTimers.delete(boot);
         try {
-          const { authKey, hostname } = readUserData(userData);
+          const { authKey, hostname } = parseTailnetJoinSettings(userData);
           this.tailnet.join(authKey, hostname, this.witnessAddress);
         } catch (error) {
           this.bootErrors.push((error as Error).message);

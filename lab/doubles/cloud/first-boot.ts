@@ -17,7 +17,7 @@ export interface TailnetJoinSettings {
  * Extracts the host name and auth key from cloud-init user data, where they are JSON strings.
  * @throws Error if the data is not a cloud-config or lacks either value, since such a machine would never join
  */
-export function readUserData(userData: string): TailnetJoinSettings {
+export function parseTailnetJoinSettings(userData: string): TailnetJoinSettings {
   if (!userData.startsWith("#cloud-config\n"))
     throw new Error("the user data is no cloud-config: nothing would be done with it");
   const content = (file: string, mode: string): string | undefined =>

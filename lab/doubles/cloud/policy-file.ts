@@ -14,7 +14,7 @@ interface PolicyTest {
   readonly accept?: readonly string[];
   readonly deny?: readonly string[];
 }
-export interface PolicyFile {
+export interface TailnetPolicyFile {
   readonly grants?: readonly Grant[];
   readonly tests?: readonly PolicyTest[];
   readonly tagOwners?: Readonly<Record<string, unknown>>;
@@ -24,7 +24,7 @@ export interface PolicyFile {
  * Parses JSON with comments and trailing commas (HuJSON). Known keys are case-insensitive.
  * @throws SyntaxError for any other input
  */
-export function parsePolicy(text: string): PolicyFile {
+export function parsePolicy(text: string): TailnetPolicyFile {
   // Match string literals first, so that comment markers inside them are preserved.
   const plain = text.replace(
     /("(?:[^"\\]|\\.)*")|\/\/[^\n]*|\/\*[\s\S]*?\*\//g,
@@ -36,7 +36,7 @@ export function parsePolicy(text: string): PolicyFile {
       typeof value === "object" && value !== null && !Array.isArray(value)
         ? Object.fromEntries(Object.entries(value).map(([key, item]) => [normalizeKeyCase(key), item]))
         : value,
-  ) as PolicyFile;
+  ) as TailnetPolicyFile;
 }
 
 const POLICY_KEYS = ["grants", "tests", "tagOwners", "src", "dst", "ip", "proto", "accept", "deny"];
@@ -44,7 +44,7 @@ const normalizeKeyCase = (key: string): string =>
   POLICY_KEYS.find((known) => known.toLowerCase() === key.toLowerCase()) ?? key;
 
 /** A failed ACL test of a Tailscale policy file, in the format of Tailscale's API response. */
-export interface FailedTest {
+export interface FailedAclTest {
   readonly user: string;
   readonly errors: readonly string[];
 }
@@ -53,7 +53,7 @@ export interface FailedTest {
  * Returns the ACL tests of a Tailscale policy file that its grants do not satisfy. Groups and tags are compared by
  * name.
  */
-export function findFailedTests({ grants = [], tests = [] }: PolicyFile): FailedTest[] {
+export function findFailedAclTests({ grants = [], tests = [] }: TailnetPolicyFile): FailedAclTest[] {
   return tests.flatMap(({ src, proto = "tcp", accept = [], deny = [] }) => {
     const reaches = (target: string): boolean => {
       const [, host, port] = /^(.*):(\d+)$/.exec(target) ?? [];

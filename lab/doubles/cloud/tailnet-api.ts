@@ -6,7 +6,7 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extractApiKey, type ApiDouble, type ApiReply, type ApiRequest } from "./api";
-import { findFailedTests, parsePolicy } from "./policy-file";
+import { findFailedAclTests, parsePolicy } from "./policy-file";
 
 export interface DeviceDouble {
   readonly nodeId: string;
@@ -178,7 +178,7 @@ export class TailnetApiDouble implements ApiDouble {
   }
 
   private replacePolicy(posted: string): ApiReply {
-    const failed = findFailedTests(parsePolicy(posted));
+    const failed = findFailedAclTests(parsePolicy(posted));
     if (failed.length > 0) return { status: 400, body: { message: "test(s) failed", data: failed } };
     this.policy = posted;
     return { status: 200, body: posted };

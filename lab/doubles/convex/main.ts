@@ -1,17 +1,23 @@
 /** Entry point of the Convex double, which implements the backend's protocol on a real Postgres and object store. */
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { Deployments } from "./deploy/deployments";
+import { DeploymentStore } from "./deploy/deployments";
 import { EnvironmentVariables } from "./deploy/environment";
-import { createAdminKeyVerifier, adminRoutes, rejectUnlessAdmin } from "./http/admin";
+import { createAdminKeyVerifier, createAdminRoutes, rejectUnlessAdmin } from "./http/admin";
 import { FunctionRunner } from "./http/calls";
-import { deployRoutes } from "./http/deploy";
-import { dispatchRequest, callRoute, fileRoutes, statusRoutes, type Route } from "./http/server";
+import { createDeployRoutes } from "./http/deploy";
+import {
+  dispatchRequest,
+  createFunctionCallRoute,
+  createFileStorageRoutes,
+  createStatusRoutes,
+  type Route,
+} from "./http/server";
 import { SyncSession } from "./http/sync";
 import { runSystemQuery } from "./http/system-queries";
 import { createDiskObjectStore } from "./objects/disk";
 import { createS3ObjectStore } from "./objects/s3";
-import { readSettings, deriveUploadSigningKey, type Settings } from "./settings";
+import { readSettings, deriveUploadSigningKey, type ConvexDoubleSettings } from "./settings";
 import { StorageFiles } from "./storage-files";
 import type { Database } from "./store/sql";
 import { openPostgres } from "./store/postgres";
@@ -38,7 +44,7 @@ function log(line: string): void {
   console.log(`${new Date().toISOString()} convex-double: ${line}`);
 }
 
-async function openDatabase(settings: Settings): Promise<Database> {
+async function openDatabase(settings: ConvexDoubleSettings): Promise<Database> {
   if (settings.postgres) return openPostgres(settings.postgres);
   if (!existsSync(settings.dataFolder)) mkdirSync(settings.dataFolder, { recursive: true });
   return openSqlite(join(settings.dataFolder, "convex_double.sqlite3"));
@@ -56,7 +62,7 @@ function simulateCrash(why: string): never {
   process.exit(1);
 }
 
-async function openStore(settings: Settings): Promise<DocumentStore> {
+async function openStore(settings: ConvexDoubleSettings): Promise<DocumentStore> {
   const deadline = Date.now() + DATABASE_WAIT_TIMEOUT_MS;
   for (;;) {
     const database = await openDatabase(settings);
@@ -94,7 +100,7 @@ async function main(): Promise<void> {
     : createDiskObjectStore(join(settings.dataFolder, "storage"));
   await bindObjectStore(store, `${objects.kind}:${settings.instanceName}`);
   const files = new StorageFiles(store, objects, settings.cloudOrigin, deriveUploadSigningKey(settings));
-  const deployments = new Deployments(store);
+  const deployments = new DeploymentStore(store);
   await deployments.load();
   const environment = new EnvironmentVariables(store);
   const caller = new FunctionRunner(store, files, (path) => !settings.needsDeploy || deployments.isDeployed(path));
@@ -111,17 +117,17 @@ async function main(): Promise<void> {
   await system.exports.load();
   await system.imports.load();
   const isAdmin = createAdminKeyVerifier(settings);
-  const pushes = deployRoutes(
+  const pushes = createDeployRoutes(
     { store, deployments, environment, origins: { cloud: settings.cloudOrigin, site: settings.siteOrigin } },
     isAdmin,
     (request) => rejectUnlessAdmin(request, isAdmin),
   );
   const routes: Route[] = [
-    statusRoutes(settings.instanceName, VERSION),
+    createStatusRoutes(settings.instanceName, VERSION),
     pushes,
-    adminRoutes(system, objects, isAdmin),
-    callRoute(caller),
-    fileRoutes(files),
+    createAdminRoutes(system, objects, isAdmin),
+    createFunctionCallRoute(caller),
+    createFileStorageRoutes(files),
   ];
 
   const session = (send: (message: object) => void) =>

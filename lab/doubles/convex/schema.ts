@@ -1,7 +1,7 @@
 import { FEED_RECORDS } from "../../../contracts/markets";
 
 /** The tables and indexes of the app's schema (convex/schema.ts). Other tables are created on their first write. */
-export const INDEXES: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
+export const INDEXES_BY_TABLE: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   ...Object.fromEntries(
     Object.values(FEED_RECORDS).map(({ table, time }) => [table, { [`by_pair_${time}`]: ["pair", time] }]),
   ),

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { Bucket } from "./objects/object-store";
 import { parseImportFaults, type ImportFaults } from "./transfer/faults";
 
-export interface Settings {
+export interface ConvexDoubleSettings {
   readonly instanceName: string;
   /** INSTANCE_SECRET, decoded to 32 bytes. */
   readonly instanceSecret: Buffer;
@@ -58,7 +58,7 @@ const DATA_FOLDER = "/convex/data";
 
 type Env = Readonly<Record<string, string | undefined>>;
 
-function readS3Settings(env: Env, notes: string[]): Settings["s3"] {
+function readS3Settings(env: Env, notes: string[]): ConvexDoubleSettings["s3"] {
   const missing = REQUIRED_S3_VARIABLES.filter((key) => !env[key]);
   if (missing.length > 0) {
     notes.push(`files on local disk, which is lost with the container: ${missing.join(", ")} not set`);
@@ -90,7 +90,7 @@ function readPort(env: Env, key: string, defaultPort: number): number {
  * Reads the Postgres settings. POSTGRES_URL must have no path: the database name is the instance name with `-` replaced
  * by `_`.
  */
-function readPostgresSettings(env: Env, instanceName: string, notes: string[]): Settings["postgres"] {
+function readPostgresSettings(env: Env, instanceName: string, notes: string[]): ConvexDoubleSettings["postgres"] {
   if (!env.POSTGRES_URL) {
     notes.push("documents on local disk, which is lost with the container: POSTGRES_URL not set");
     return undefined;
@@ -111,7 +111,7 @@ function readPostgresSettings(env: Env, instanceName: string, notes: string[]): 
 }
 
 /** Reads the settings from the environment. @throws Error that names the invalid variable and its expected format */
-export function readSettings(env: Env): Settings {
+export function readSettings(env: Env): ConvexDoubleSettings {
   const instanceName = env.INSTANCE_NAME || "convex-self-hosted";
   if (!/^[a-z0-9][a-z0-9-]*$/.test(instanceName))
     throw new Error(
@@ -150,6 +150,6 @@ export function readSettings(env: Env): Settings {
 /**
  * Returns the key that signs upload URLs. It is derived from the instance secret, so URLs stay valid across restarts.
  */
-export function deriveUploadSigningKey({ instanceSecret }: Settings): Buffer {
+export function deriveUploadSigningKey({ instanceSecret }: ConvexDoubleSettings): Buffer {
   return createHash("sha256").update(instanceSecret).update("upload url").digest();
 }

@@ -6,13 +6,13 @@ import { STORAGE_TABLE } from "./schema";
 import type { DocumentReader } from "./store/documents";
 import type { DocumentStore } from "./store/store";
 import { parseDocumentFields } from "./values/document";
-import type { Fields } from "./values/value";
+import type { ConvexObject } from "./values/value";
 
 /** Lifetime of an upload URL: one hour, as in Convex. */
 const UPLOAD_URL_TTL_SECONDS = 3600;
 
 /** A stored file's metadata, from the table _storage. */
-export interface FileEntry {
+export interface StoredFileMetadata {
   /** Last segment of the file's URL. Export and import preserve it. */
   readonly internalId: string;
   /** Key of the object that holds the content. An import assigns a new key. */
@@ -23,11 +23,11 @@ export interface FileEntry {
   readonly contentType: string | null;
 }
 
-export function fileEntryToFields({ size, ...entry }: FileEntry): Fields {
+export function fileMetadataToFields({ size, ...entry }: StoredFileMetadata): ConvexObject {
   return { ...entry, size: BigInt(size) };
 }
 
-export function parseFileEntry(fields: Fields): FileEntry {
+export function parseFileMetadata(fields: ConvexObject): StoredFileMetadata {
   const { internalId, storageKey, sha256, size, contentType } = fields as Record<string, string | null | undefined>;
   return {
     internalId: internalId!,
@@ -50,7 +50,7 @@ export class StorageFiles implements FileStorage {
     const internalId = randomUUID();
     // Write the object first: metadata without an object is a broken link, while an orphaned object only wastes space.
     await this.objects.put("files", internalId, content, contentType);
-    const fields = fileEntryToFields({
+    const fields = fileMetadataToFields({
       internalId,
       storageKey: internalId,
       sha256: createHash("sha256").update(content).digest("base64"),
@@ -63,14 +63,16 @@ export class StorageFiles implements FileStorage {
 
   async url(db: DocumentReader, storageId: string): Promise<string | null> {
     const document = await db.get(STORAGE_TABLE, storageId);
-    return document ? `${this.origin}/api/storage/${parseFileEntry(parseDocumentFields(document)).internalId}` : null;
+    return document
+      ? `${this.origin}/api/storage/${parseFileMetadata(parseDocumentFields(document)).internalId}`
+      : null;
   }
 
   async remove(db: Parameters<FileStorage["remove"]>[0], storageId: string): Promise<void> {
     const document = await db.get(STORAGE_TABLE, storageId);
     if (!document) throw new Error(`storage id ${storageId} not found`);
     await db.remove(STORAGE_TABLE, [storageId]);
-    await this.objects.remove("files", parseFileEntry(parseDocumentFields(document)).storageKey);
+    await this.objects.remove("files", parseFileMetadata(parseDocumentFields(document)).storageKey);
   }
 
   private sign(text: string): string {
@@ -96,7 +98,7 @@ export class StorageFiles implements FileStorage {
   ): Promise<{ stream: ReadableStream<Uint8Array>; contentType: string; size: number; sha256: string } | undefined> {
     const entry = await this.documentStore.query(async (db) => {
       for await (const document of db.scan(STORAGE_TABLE, [["internalId", internalId]]))
-        return parseFileEntry(parseDocumentFields(document));
+        return parseFileMetadata(parseDocumentFields(document));
       return undefined;
     });
     if (!entry) return undefined;

@@ -1,8 +1,8 @@
 /** HTTP request handler of the exchange double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import { ConnectionLog } from "./connections";
-import { IdCounts, RequestCounts } from "./request-counts";
-import { Orders } from "./orders";
-import { PROFILE_PATH, profilePage } from "./profile";
+import { RequestIdCounter, RequestCounts } from "./request-counts";
+import { OrderEndpoints } from "./orders";
+import { TRADINGVIEW_PROFILE_PATH, renderTradingViewProfile } from "./profile";
 import { handleMarketDataRequest } from "./rest";
 
 const DOUBLE_HEADERS = { "x-gvfx-double": "exchange" };
@@ -10,16 +10,16 @@ const ORDER_PATH = "/openApi/swap/v2/trade/order";
 const OPEN_ORDERS_PATH = "/openApi/swap/v2/trade/openOrders";
 
 /** An open WebSocket. */
-export interface Connection {
+export interface WebSocketConnection {
   readonly address: string;
   readonly since: string;
   readonly topics: number;
 }
 
-export class Exchange {
-  readonly orders: Orders;
+export class ExchangeDouble {
+  readonly orders: OrderEndpoints;
   readonly requests = new RequestCounts();
-  readonly ids = new IdCounts();
+  readonly ids = new RequestIdCounter();
   readonly record = new ConnectionLog();
   /** Whether the worker double should place its periodic orders, which the app's worker never does. */
   private workerOrdersEnabled = true;
@@ -31,11 +31,11 @@ export class Exchange {
    * @default any address
    */
   constructor(
-    private readonly connections: () => readonly Connection[],
+    private readonly connections: () => readonly WebSocketConnection[],
     private readonly monotonic: () => number = () => performance.now(),
     allowedAddresses?: readonly string[],
   ) {
-    this.orders = new Orders(allowedAddresses);
+    this.orders = new OrderEndpoints(allowedAddresses);
   }
 
   async handle(request: Request, source: string, nowMs: number): Promise<Response> {
@@ -61,8 +61,10 @@ export class Exchange {
     }
     // Returns the caller's address, like a public IP lookup service.
     if (url.pathname === "/ip") return new Response(source, { headers: DOUBLE_HEADERS });
-    if (url.pathname === PROFILE_PATH)
-      return new Response(profilePage(url, nowMs), { headers: { ...DOUBLE_HEADERS, "content-type": "text/html" } });
+    if (url.pathname === TRADINGVIEW_PROFILE_PATH)
+      return new Response(renderTradingViewProfile(url, nowMs), {
+        headers: { ...DOUBLE_HEADERS, "content-type": "text/html" },
+      });
     return this.handleLabRoute(request, url, source, nowMs);
   }
 

@@ -38,7 +38,7 @@ const INTERVAL_UNIT_MS: Readonly<Record<string, number>> = {
 };
 
 /** Converts an interval such as "1m" or "4h" to milliseconds, or undefined if it is invalid. A month has 30 days. */
-export function intervalMs(interval: string): number | undefined {
+export function parseCandleIntervalMs(interval: string): number | undefined {
   const match = /^([1-9]\d?)([mhdwM])$/.exec(interval);
   return match ? Number(match[1]) * INTERVAL_UNIT_MS[match[2]] : undefined;
 }
@@ -149,11 +149,11 @@ export function orderBookAt(
 }
 
 /** Returns a symbol's simulated number of open contracts. */
-export const openInterest = (symbol: string, nowMs: number): number =>
+export const openInterestAt = (symbol: string, nowMs: number): number =>
   Number((10_000 + 100 * Math.sin(nowMs / 600_000 + SYMBOLS.indexOf(symbol))).toFixed(2));
 /** Returns a symbol's simulated funding rate at a given time. */
-export const fundingRate = (symbol: string, atMs: number): number =>
+export const fundingRateAt = (symbol: string, atMs: number): number =>
   Number((0.0001 * Math.cos(atMs / FUNDING_INTERVAL_MS + SYMBOLS.indexOf(symbol))).toFixed(8));
 /** Returns a symbol's index price, which is slightly below its mark price. */
-export const indexPrice = (symbol: string, nowMs: number): number =>
+export const indexPriceAt = (symbol: string, nowMs: number): number =>
   Number((priceAt(symbol, nowMs) * 0.9998).toFixed(pricePrecision(symbol)));

@@ -37,7 +37,7 @@ export interface SignedRequest {
 }
 
 /** Records market orders and fills each immediately at the current price. */
-export class Orders {
+export class OrderEndpoints {
   private readonly all: Order[] = [];
   private received = 0;
   /** Number of signed requests rejected by the IP allowlist, by source address. */

@@ -30,7 +30,7 @@ interface IdOccurrences {
   readonly firstAt: string;
 }
 
-export interface IdReport {
+export interface RequestIdReport {
   /** Total number of reports, including duplicates. */
   readonly received: number;
   /** Number of distinct ids still in memory. */
@@ -46,7 +46,7 @@ export interface IdReport {
 }
 
 /** Counts request ids across all reporters, such as several API instances before and after a restart. */
-export class IdCounts {
+export class RequestIdCounter {
   private readonly seen = new Map<string, IdOccurrences>();
   private received = 0;
   private forgotten = 0;
@@ -70,7 +70,7 @@ export class IdCounts {
   }
 
   /** Returns totals and duplicates. @param prefix selects ids by prefix, such as those of one load test */
-  report(prefix = ""): IdReport {
+  report(prefix = ""): RequestIdReport {
     const chosen = [...this.seen].filter(([id]) => id.startsWith(prefix));
     return {
       received: prefix ? chosen.reduce((sum, [, { count }]) => sum + count, 0) : this.received,

@@ -3,12 +3,12 @@ import {
   orderBookAt,
   candlesInRange,
   FUNDING_INTERVAL_MS,
-  fundingRate,
-  indexPrice,
-  intervalMs,
+  fundingRateAt,
+  indexPriceAt,
+  parseCandleIntervalMs,
   lastTradeId,
   HISTORY_START_MS,
-  openInterest,
+  openInterestAt,
   priceAt,
   pricePrecision,
   SYMBOLS,
@@ -46,7 +46,7 @@ function readTimeParam(params: URLSearchParams, name: string): number | undefine
 }
 
 const getKlines: QuoteHandler = (symbol, params, nowMs) => {
-  const length = intervalMs(params.get("interval") ?? "");
+  const length = parseCandleIntervalMs(params.get("interval") ?? "");
   if (!length) return invalidParameterError(`interval "${params.get("interval") ?? ""}" is none; use for example 1m`);
   const rows = candlesInRange(
     symbol,
@@ -96,7 +96,7 @@ const getFundingRates: QuoteHandler = (symbol, params, nowMs) => {
   return successEnvelope(
     Array.from({ length: count }, (_, i) => (newest - i) * FUNDING_INTERVAL_MS).map((at) => ({
       symbol,
-      fundingRate: formatNumber(fundingRate(symbol, at)),
+      fundingRate: formatNumber(fundingRateAt(symbol, at)),
       fundingTime: at,
     })),
   );
@@ -119,14 +119,14 @@ const getPremiumIndex: QuoteHandler = (symbol, _params, nowMs) =>
   successEnvelope({
     symbol,
     markPrice: formatNumber(priceAt(symbol, nowMs)),
-    indexPrice: formatNumber(indexPrice(symbol, nowMs)),
-    lastFundingRate: formatNumber(fundingRate(symbol, nowMs)),
+    indexPrice: formatNumber(indexPriceAt(symbol, nowMs)),
+    lastFundingRate: formatNumber(fundingRateAt(symbol, nowMs)),
     nextFundingTime: (Math.floor(nowMs / FUNDING_INTERVAL_MS) + 1) * FUNDING_INTERVAL_MS,
     time: nowMs,
   });
 
 const getOpenInterest: QuoteHandler = (symbol, _params, nowMs) =>
-  successEnvelope({ symbol, openInterest: formatNumber(openInterest(symbol, nowMs)), time: nowMs });
+  successEnvelope({ symbol, openInterest: formatNumber(openInterestAt(symbol, nowMs)), time: nowMs });
 
 const contractDetails = (symbol: string): object => ({
   symbol,

@@ -2,10 +2,17 @@
  * Entry point of the exchange double (port 8080: REST, and WebSocket on any path) and the alert receiver double (port
  * 8081).
  */
-import { monotonicClock } from "../clock";
+import { createMonotonicClock } from "../clock";
 import { AlertSink } from "./alerts";
-import { Exchange, type Connection } from "./app";
-import { PUBLISH_INTERVAL_MS, dueTimes, parseRequest, PING_INTERVAL_MS, parseTopic, type Topic } from "./stream";
+import { ExchangeDouble, type WebSocketConnection } from "./app";
+import {
+  PUBLISH_INTERVAL_MS,
+  listDueMessageTimes,
+  parseClientMessage,
+  PING_INTERVAL_MS,
+  parseTopic,
+  type Topic,
+} from "./stream";
 
 interface Client {
   readonly id: number;
@@ -20,7 +27,7 @@ const PONG_TIMEOUT_MS = 6 * PING_INTERVAL_MS;
 /** Maximum number of subscriptions per client, to bound memory use. */
 const MAX_TOPICS_PER_CLIENT = 1_000;
 
-const monotonic = await monotonicClock();
+const monotonic = await createMonotonicClock();
 let lastConnectionId = 0;
 const sockets = new Set<Bun.ServerWebSocket<Client>>();
 /** Topics that have subscribers, with the time of their last message. */
@@ -28,9 +35,9 @@ const activeTopics = new Map<string, { readonly topic: Topic; sentMs: number; li
 const gzipText = (text: string) => Bun.gzipSync(new TextEncoder().encode(text), { level: 1 });
 const PING_MESSAGE = gzipText("Ping");
 
-const exchange = new Exchange(
+const exchange = new ExchangeDouble(
   () =>
-    [...sockets].map(({ data }): Connection => ({
+    [...sockets].map(({ data }): WebSocketConnection => ({
       address: data.address,
       since: data.since,
       topics: data.topics.size,
@@ -48,7 +55,7 @@ function unsubscribe(socket: Bun.ServerWebSocket<Client>, dataType: string): voi
 }
 
 function handleClientMessage(socket: Bun.ServerWebSocket<Client>, text: string): void {
-  const request = parseRequest(text);
+  const request = parseClientMessage(text);
   if (request === "pong") {
     socket.data.pongAt = Date.now();
     return;
@@ -122,7 +129,7 @@ setInterval(() => {
   const now = Date.now();
   for (const entry of activeTopics.values()) {
     // Each message is compressed once and published to all subscribers.
-    for (const at of dueTimes(entry.topic, entry.sentMs, now)) {
+    for (const at of listDueMessageTimes(entry.topic, entry.sentMs, now)) {
       server.publish(entry.topic.dataType, gzipText(JSON.stringify(entry.topic.message(at))));
       entry.sentMs = at;
     }

@@ -2,7 +2,7 @@
 import {
   orderBookAt,
   candleAt,
-  intervalMs,
+  parseCandleIntervalMs,
   lastTradeId,
   priceAt,
   SYMBOLS,
@@ -102,7 +102,7 @@ export function parseTopic(dataType: string): Topic | undefined {
   }
   if (speed !== undefined) return undefined;
   const kline = /^kline_(.+)$/.exec(kind);
-  const length = kline ? intervalMs(kline[1]) : undefined;
+  const length = kline ? parseCandleIntervalMs(kline[1]) : undefined;
   if (length) return createTopic(dataType, symbol, CANDLE_TOPIC_INTERVAL_MS, klineData(length));
   const simple = PARAMETERLESS_TOPICS[kind];
   return simple && createTopic(dataType, symbol, simple.everyMs, simple.data);
@@ -125,7 +125,7 @@ export const PUBLISH_INTERVAL_MS = FAST_TOPIC_INTERVAL_MS;
  * Returns the times in (lastMs, nowMs] at which a topic's messages are due: up to 100 for a trade topic, and only the
  * newest for any other topic.
  */
-export function dueTimes({ everyMs, dataType }: Topic, lastMs: number, nowMs: number): number[] {
+export function listDueMessageTimes({ everyMs, dataType }: Topic, lastMs: number, nowMs: number): number[] {
   const newest = Math.floor(nowMs / everyMs) * everyMs;
   if (newest <= lastMs) return [];
   if (!dataType.endsWith("@trade")) return [newest];
@@ -145,7 +145,7 @@ export interface WorkerHeartbeat {
  * Parses a client message: {"id","reqType":"sub"|"unsub","dataType"}, a pong or a heartbeat. Returns undefined for
  * anything else.
  */
-export function parseRequest(
+export function parseClientMessage(
   text: string,
 ):
   | { readonly id: string; readonly kind: "sub" | "unsub"; readonly dataType: string }

@@ -1,6 +1,6 @@
 /** Request handler of the frontend double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import type { FrontendSettings } from "./environment";
-import { renderPage, renderScript, SCRIPT_PATH } from "./pages";
+import { renderPage, renderBrowserScript, BROWSER_SCRIPT_PATH } from "./pages";
 import { PROXY_PREFIX, proxyRequest } from "./proxy";
 
 /** Header that identifies the double in the responses that it generates itself. */
@@ -10,7 +10,7 @@ export async function handleRequest(request: Request, settings: FrontendSettings
   const path = new URL(request.url).pathname;
   if (path.startsWith(PROXY_PREFIX)) return proxyRequest(request, settings);
   const [text, type] =
-    path === SCRIPT_PATH ? [renderScript(settings), "text/javascript"] : [renderPage(path), "text/html"];
+    path === BROWSER_SCRIPT_PATH ? [renderBrowserScript(settings), "text/javascript"] : [renderPage(path), "text/html"];
   if (text === undefined)
     return new Response(`the double of the frontend has no ${path}\n`, { status: 404, headers: DOUBLE_HEADERS });
   if (request.method !== "GET" && request.method !== "HEAD")

@@ -4,7 +4,7 @@
  */
 import { DEFAULT_PAIRS, type FrontendSettings } from "./environment";
 
-export const SCRIPT_PATH = "/_next/static/chunks/double.js";
+export const BROWSER_SCRIPT_PATH = "/_next/static/chunks/double.js";
 
 /** Browser code that shows the newest candle of each pair, fetched through the proxy. */
 const RENDER_CANDLES_SCRIPT = `
@@ -24,7 +24,10 @@ for (const section of document.querySelectorAll("[data-section]")) {
  * Returns the pages' browser script. As in a build of the app, the script contains both the configured and the default
  * lists of trading pairs.
  */
-export function renderScript({ goldPairs, cryptoPairs }: Pick<FrontendSettings, "goldPairs" | "cryptoPairs">): string {
+export function renderBrowserScript({
+  goldPairs,
+  cryptoPairs,
+}: Pick<FrontendSettings, "goldPairs" | "cryptoPairs">): string {
   const list = (pairs: readonly string[], defaults: string): string =>
     `split(${JSON.stringify(pairs.join(","))},${JSON.stringify(defaults.split(","))})`;
   return `const split = (text, defaults) => (text ? text.split(",") : defaults);
@@ -42,7 +45,7 @@ export function renderPage(path: string): string | undefined {
 <h1>GoldViewFX</h1>
 <p><strong>This is the lab's double of the frontend</strong>: it has the app's paths and proxy, and none of its pages' content.</p>
 ${sections.map((name) => `<h2><a href="/${name}">${name}</a></h2><ul data-section="${name}"></ul>`).join("\n")}
-<script src="${SCRIPT_PATH}" async=""></script>
+<script src="${BROWSER_SCRIPT_PATH}" async=""></script>
 </body>
 </html>
 `;

@@ -65,7 +65,7 @@ const LOG_HEADER = "Terraform v1.11.4\non linux_amd64\nInitializing plugins and 
 /** Control characters that mark the start and end of a log. */
 const [LOG_START, LOG_END] = ["\u0002", "\u0003"];
 
-export class Runs {
+export class WorkspaceRuns {
   private readonly configurations: Configuration[] = [];
   private readonly runs: Run[] = [];
 

@@ -9,7 +9,7 @@ import { rmSync } from "node:fs";
 import { createTemporaryCa, type TemporaryCa } from "../cloud/certificate-authority";
 import { Organization } from "./organization";
 import { NOT_FOUND, errorReply, type Reply, type Route } from "./protocol";
-import { Runs } from "./runs";
+import { WorkspaceRuns } from "./runs";
 import { StateVersions } from "./states";
 
 export interface HcpDoubleOptions {
@@ -41,7 +41,7 @@ export class HcpDouble {
   private constructor(
     readonly organization: Organization,
     readonly states: StateVersions,
-    readonly runs: Runs,
+    readonly runs: WorkspaceRuns,
     readonly token: string,
     private readonly ca: TemporaryCa | undefined,
   ) {
@@ -61,7 +61,7 @@ export class HcpDouble {
     const of = new Organization(organization, agent, pageSize);
     const address = (): string => double.address;
     const states = new StateVersions(of, address);
-    const double: HcpDouble = new HcpDouble(of, states, new Runs(of, states, address), token, authority);
+    const double: HcpDouble = new HcpDouble(of, states, new WorkspaceRuns(of, states, address), token, authority);
     const listener: http.RequestListener = (request, response) => {
       const chunks: Buffer[] = [];
       request.on("data", (chunk: Buffer) => chunks.push(chunk));

@@ -53,7 +53,7 @@ const BACKEND_DEFAULTS: EnvValues = {
  * @param secret Convex instance secret (64 hex digits), used unless the container sets one
  * @throws Error that lists every violation of the app's contract
  */
-export function legacyEnvironment(
+export function buildLegacyEnvironment(
   container: Readonly<Record<string, string | undefined>>,
   secret: string,
 ): LegacyEnvironment {

@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { formatEnvFile, legacyEnvironment } from "./environment";
+import { formatEnvFile, buildLegacyEnvironment } from "./environment";
 
 const checkout = process.argv[2];
 if (!checkout) {
@@ -10,7 +10,7 @@ if (!checkout) {
   process.exit(2);
 }
 try {
-  const { backend, frontend, convex } = legacyEnvironment(process.env, randomBytes(32).toString("hex"));
+  const { backend, frontend, convex } = buildLegacyEnvironment(process.env, randomBytes(32).toString("hex"));
   for (const [path, values] of [
     ["backend/.env", backend],
     ["frontend/.env.local", frontend],

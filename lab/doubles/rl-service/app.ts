@@ -1,7 +1,7 @@
 /** Request handler of the RL service double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import { POST_HANDLERS, type Sleep } from "./handlers";
 import { HttpError } from "./model";
-import { REQUEST_VALIDATORS, RL_PATHS, type RlPath, type RlRequest } from "./requests";
+import { REQUEST_VALIDATORS, RL_ENDPOINT_PATHS, type RlEndpointPath, type RlRequestBodyByPath } from "./requests";
 import type { RlServiceSettings } from "./settings";
 
 const DOUBLE_HEADERS = { "x-gvfx-double": "rl-service" };
@@ -18,7 +18,7 @@ export interface RlService {
 export async function handleRequest(request: Request, service: RlService): Promise<Response> {
   const path = new URL(request.url).pathname;
   const response = await routeRequest(request, path, service);
-  const key = `${(RL_PATHS as readonly string[]).includes(path) ? path : "other"} ${response.status}`;
+  const key = `${(RL_ENDPOINT_PATHS as readonly string[]).includes(path) ? path : "other"} ${response.status}`;
   service.responseCounts.set(key, (service.responseCounts.get(key) ?? 0) + 1);
   return response;
 }
@@ -34,10 +34,10 @@ async function routeRequest(request: Request, path: string, service: RlService):
   }
   if (!(path in REQUEST_VALIDATORS)) return jsonResponse({ detail: "Not Found" }, 404);
   if (request.method !== "POST") return jsonResponse({ detail: "Method Not Allowed" }, 405);
-  return handlePost(path as RlPath, request, service);
+  return handlePost(path as RlEndpointPath, request, service);
 }
 
-async function handlePost<P extends RlPath>(path: P, request: Request, service: RlService): Promise<Response> {
+async function handlePost<P extends RlEndpointPath>(path: P, request: Request, service: RlService): Promise<Response> {
   let body: unknown;
   try {
     body = await request.json();
@@ -47,7 +47,7 @@ async function handlePost<P extends RlPath>(path: P, request: Request, service: 
   const errors = REQUEST_VALIDATORS[path](body, ["body"]);
   if (errors.length > 0) return jsonResponse({ detail: errors }, 422);
   try {
-    return jsonResponse(await POST_HANDLERS[path](body as RlRequest[P], service.settings, service.sleep));
+    return jsonResponse(await POST_HANDLERS[path](body as RlRequestBodyByPath[P], service.settings, service.sleep));
   } catch (error) {
     if (error instanceof HttpError) return jsonResponse({ detail: error.detail }, error.status);
     throw error;

@@ -3,17 +3,17 @@
  * up.
  */
 import { randomUUID } from "node:crypto";
-import { syntheticRowCount, windowCount } from "./datasets";
-import { extractFeatures, mapAction, verifyArtifact, HttpError, sha256, trainedArtifact } from "./model";
-import type { RlPath, RlRequest } from "./requests";
+import { estimateFeatureRowCount, countSlidingWindows } from "./datasets";
+import { extractFeatures, mapScoreToAction, verifyArtifact, HttpError, sha256, createFakeModelArtifact } from "./model";
+import type { RlEndpointPath, RlRequestBodyByPath } from "./requests";
 import type { RlServiceSettings } from "./settings";
 
 /** Waits for `ms` milliseconds, to simulate the duration of training. */
 export type Sleep = (ms: number) => Promise<void>;
 
 type HandlersByPath = {
-  readonly [P in RlPath]: (
-    body: RlRequest[P],
+  readonly [P in RlEndpointPath]: (
+    body: RlRequestBodyByPath[P],
     settings: RlServiceSettings,
     sleep: Sleep,
   ) => Promise<Record<string, unknown>>;
@@ -42,7 +42,7 @@ export const POST_HANDLERS: HandlersByPath = {
     }
     const blocked =
       body.risk_limits && (body.risk_limits.max_open_positions <= 0 || body.risk_limits.max_position_size <= 0);
-    const mapped = mapAction(features.aux_score + features.price_change * 0.5);
+    const mapped = mapScoreToAction(features.aux_score + features.price_change * 0.5);
     if (blocked) warnings.push("risk_limits_blocked");
     if (body.learning_enabled === false) warnings.push("learning_disabled");
     const decision = {
@@ -60,8 +60,9 @@ export const POST_HANDLERS: HandlersByPath = {
     if (Date.parse(body.period_end) <= Date.parse(body.period_start))
       throw new HttpError(400, "period_end must be after period_start");
     const rows =
-      body.dataset_features?.length ?? syntheticRowCount(body.interval ?? "1m", body.period_start, body.period_end);
-    const windows = windowCount(rows, body.window_size, body.stride);
+      body.dataset_features?.length ??
+      estimateFeatureRowCount(body.interval ?? "1m", body.period_start, body.period_end);
+    const windows = countSlidingWindows(rows, body.window_size, body.stride);
     if (windows === 0) throw new HttpError(400, "No evaluation windows generated");
     return {
       id: randomUUID(),
@@ -81,7 +82,7 @@ export const POST_HANDLERS: HandlersByPath = {
   },
 
   "/datasets/preview": async (body) => {
-    const rows = body.features?.length || syntheticRowCount(body.interval ?? "1m", body.start_at, body.end_at);
+    const rows = body.features?.length || estimateFeatureRowCount(body.interval ?? "1m", body.start_at, body.end_at);
     if (rows === 0) throw new HttpError(400, "No features available for dataset window");
     const checksum = sha256(
       JSON.stringify([
@@ -108,17 +109,17 @@ export const POST_HANDLERS: HandlersByPath = {
       feature_schema_fingerprint: body.feature_schema_fingerprint ?? null,
       created_at: new Date().toISOString(),
     };
-    return { version, window_count: windowCount(rows, body.window_size, body.stride) };
+    return { version, window_count: countSlidingWindows(rows, body.window_size, body.stride) };
   },
 
   "/training/run": async (body, settings, sleep) => {
     if (!body.dataset_features?.length) throw new HttpError(400, "dataset_features are required for training");
-    const windows = windowCount(body.dataset_features.length, body.window_size, body.stride);
+    const windows = countSlidingWindows(body.dataset_features.length, body.window_size, body.stride);
     if (windows === 0) throw new HttpError(400, "No training windows generated");
     const timesteps = body.timesteps ?? 5000;
     await sleep((timesteps / 1000) * settings.trainingMsPer1000Timesteps);
     return {
-      ...trainedArtifact(body.pair, windows, timesteps, body.seed ?? null),
+      ...createFakeModelArtifact(body.pair, windows, timesteps, body.seed ?? null),
       algorithm_label: "double",
       hyperparameter_summary: `double: ${timesteps} timesteps over ${windows} windows`,
     };
@@ -131,7 +132,7 @@ export const POST_HANDLERS: HandlersByPath = {
   },
 };
 
-async function loadArtifact(body: RlRequest["/inference"]): Promise<Buffer> {
+async function loadArtifact(body: RlRequestBodyByPath["/inference"]): Promise<Buffer> {
   if (body.artifact_base64) return Buffer.from(body.artifact_base64, "base64");
   // The app uses the same download timeout.
   const answer = await fetch(String(body.artifact_download_url), { signal: AbortSignal.timeout(20_000) });

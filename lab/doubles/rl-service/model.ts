@@ -19,7 +19,7 @@ export interface TrainedArtifact {
 }
 
 /** Returns a fake model artifact, which records the training parameters and identifies the double. */
-export function trainedArtifact(
+export function createFakeModelArtifact(
   pair: string,
   windows: number,
   timesteps: number,
@@ -69,7 +69,7 @@ export function extractFeatures(
 }
 
 /** Maps a score to a trading action, with the app's thresholds (backend/rl-service/src/models/action_mapper.py). */
-export function mapAction(
+export function mapScoreToAction(
   score: number,
   threshold = 0.2,
 ): { action: "long" | "short" | "hold"; confidence_score: number } {

@@ -123,8 +123,8 @@ export const REQUEST_VALIDATORS = {
   }),
 } satisfies Readonly<Record<string, Validator>>;
 
-export type RlPath = keyof typeof REQUEST_VALIDATORS;
-export const RL_PATHS = Object.keys(REQUEST_VALIDATORS) as RlPath[];
+export type RlEndpointPath = keyof typeof REQUEST_VALIDATORS;
+export const RL_ENDPOINT_PATHS = Object.keys(REQUEST_VALIDATORS) as RlEndpointPath[];
 
 interface WindowOptions {
   readonly window_size?: number;
@@ -143,7 +143,7 @@ interface ScoredSignal {
 }
 
 /** Types of the validated request bodies, by path. */
-export interface RlRequest {
+export interface RlRequestBodyByPath {
   readonly "/inference": Artifact & {
     readonly pair: string;
     readonly market: { readonly candles: readonly { readonly close: number }[] };

@@ -14,12 +14,12 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Size } from "../../../contracts/units";
 import type { ConvexAccess } from "../../systems/convex/access";
 import { computeAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
-import { convexCli } from "../../systems/convex/cli";
+import { createConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "../../data/convex/export";
 import { importSnapshot } from "../../systems/convex/import";
 import { ConvexInstance } from "../../systems/convex/instance";
 import { writeDataset } from "../../data/dataset/write";
-import { terminalProgress } from "../../command/progress";
+import { createTerminalProgress } from "../../command/progress";
 import { diffSnapshots } from "../../data/snapshot/diff";
 import { validateSnapshot } from "../../data/snapshot/validate";
 import { request } from "../../systems/http";
@@ -84,7 +84,7 @@ const OPERATIONS: Readonly<Record<string, (path: string) => Promise<number>>> = 
   export: async (path) => {
     await exportSnapshot(
       new ConvexInstance(convexDoubleAccess()),
-      convexCli(convexDoubleAccess(), { variables: process.env }),
+      createConvexCli(convexDoubleAccess(), { variables: process.env }),
       exportedSnapshotPath(path),
     );
     return 0;
@@ -144,7 +144,7 @@ async function main(size: Size): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-bench-data-"));
   try {
     const path = join(folder, "snapshot.zip");
-    await writeDataset(path, { seed: 1, bytes: size.bytes, progress: terminalProgress(process.stderr) });
+    await writeDataset(path, { seed: 1, bytes: size.bytes, progress: createTerminalProgress(process.stderr) });
     const hash = measureSha256Seconds(path);
     // Keep the faster of two runs: the slower one reflects other load on the machine.
     const [validated] = [operationMeasurement("validate", path), operationMeasurement("validate", path)].sort(

@@ -12,7 +12,7 @@ export class BindingsError extends Error {
 
 export const schemaDir = (bindings) => `${bindings}/schemas`;
 /** Returns the file name under which cdktf's schema cache stores a provider. */
-export const schemaFile = ({ name, version }) => `${name}@${version}.json`;
+export const schemaFileName = ({ name, version }) => `${name}@${version}.json`;
 /** Returns a provider's key in the output of `terraform providers schema -json`. */
 export const providerAddress = ({ source }) => `registry.terraform.io/${source}`;
 export const sha256 = (text) => createHash("sha256").update(text).digest("hex");
@@ -28,7 +28,7 @@ export function verifySchemas(bindings, providers) {
   const dir = schemaDir(bindings);
   const source = existsSync(`${dir}/SOURCE.json`) ? JSON.parse(readFileSync(`${dir}/SOURCE.json`, "utf8")) : {};
   const problems = providers.flatMap((provider) => {
-    const file = schemaFile(provider);
+    const file = schemaFileName(provider);
     if (!existsSync(`${dir}/${file}`)) return [`schemas/${file} is missing`];
     const text = readFileSync(`${dir}/${file}`, "utf8");
     if (sha256(text) !== source[provider.name]?.sha256)

@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { providerAddress, BindingsError, schemaFile, sha256 } from "./providers.mjs";
+import { providerAddress, BindingsError, schemaFileName, sha256 } from "./providers.mjs";
 
 /** Returns the files of bindings/schemas: one schema per provider, and SOURCE.json, which records their origin. */
 export function extractSchemas(providers, env) {
@@ -21,7 +21,7 @@ export function extractSchemas(providers, env) {
       provider_versions: { [providerAddress(provider)]: provider.version },
       provider_schemas: { [providerAddress(provider)]: trimSchema(provider, all) },
     });
-    files.set(schemaFile(provider), text);
+    files.set(schemaFileName(provider), text);
     source[provider.name] = {
       address: providerAddress(provider),
       version: provider.version,

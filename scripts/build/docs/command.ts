@@ -5,21 +5,21 @@ import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
-import { DRILL_PAGE, keepMeasurements, readDrillRecord, renderDrillPage } from "./drill";
-import { foundationPage, type StackJson } from "./foundation";
-import { guardrailsPage } from "./guardrails";
-import { COMMANDS_PAGE, commandsPage } from "./reference-commands";
-import { CONTRACTS_PAGE, contractsPage } from "./reference-contracts";
-import { README, readmePage } from "./readme";
-import { WORKER_PAGE, workerPage } from "./worker";
+import { DRILL_PAGE, carryOverDrillMeasurements, readDrillRecord, renderDrillPage } from "./drill";
+import { renderFoundationPage, type StackJson } from "./foundation";
+import { renderGuardrailsPage } from "./guardrails";
+import { COMMANDS_PAGE, renderCommandsPage } from "./reference-commands";
+import { CONTRACTS_PAGE, renderContractsPage } from "./reference-contracts";
+import { README, renderReadmePage } from "./readme";
+import { WORKER_PAGE, renderWorkerPage } from "./worker";
 import { renderIncidentRunbooks, type Page } from "../runbooks/pages";
 import type { Environment } from "../../../environments/schema";
 
 /** Generates docs pages for a higher layer of scripts/. It is injected because build/ may not import that layer. */
-export type PageSource = (env: Environment) => Page[];
+export type DocsPageGenerator = (env: Environment) => Page[];
 
 const productionExample = () => parseEnvironment("production", production);
 
@@ -27,13 +27,13 @@ const productionExample = () => parseEnvironment("production", production);
  * Returns the path and text of each generated page. Names, addresses and values come from the production example, never
  * from the operator's environments.
  */
-export async function generatedPages(program: Command, sources: readonly PageSource[]): Promise<Page[]> {
+export async function generateDocsPages(program: Command, sources: readonly DocsPageGenerator[]): Promise<Page[]> {
   // Imported lazily, so that other commands load neither cdktf nor the parser that reads the schema's source files.
   const { synthesize } = await import("../../../synth");
-  const { ENVIRONMENT_PAGE, environmentPage } = await import("./reference-environment");
+  const { ENVIRONMENT_PAGE, renderEnvironmentPage: environmentPage } = await import("./reference-environment");
   const env = productionExample();
   const record = readDrillRecord();
-  const worker = workerPage(env);
+  const worker = renderWorkerPage(env);
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-docs-"));
   try {
     synthesize(env, outdir);
@@ -41,14 +41,17 @@ export async function generatedPages(program: Command, sources: readonly PageSou
       readFileSync(join(outdir, "stacks", "foundation", "cdk.tf.json"), "utf8"),
     ) as StackJson;
     return [
-      { file: "docs/reference/guardrails.md", text: guardrailsPage() },
-      { file: "docs/reference/foundation.md", text: foundationPage(foundation) },
-      { file: README, text: readmePage() },
-      { file: WORKER_PAGE, text: record ? worker : keepMeasurements(worker, readFileSync(WORKER_PAGE, "utf8")) },
+      { file: "docs/reference/guardrails.md", text: renderGuardrailsPage() },
+      { file: "docs/reference/foundation.md", text: renderFoundationPage(foundation) },
+      { file: README, text: renderReadmePage() },
+      {
+        file: WORKER_PAGE,
+        text: record ? worker : carryOverDrillMeasurements(worker, readFileSync(WORKER_PAGE, "utf8")),
+      },
       { file: DRILL_PAGE, text: renderDrillPage(readFileSync(DRILL_PAGE, "utf8"), record) },
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },
-      { file: CONTRACTS_PAGE, text: contractsPage(env) },
-      { file: COMMANDS_PAGE, text: commandsPage(program) },
+      { file: CONTRACTS_PAGE, text: renderContractsPage(env) },
+      { file: COMMANDS_PAGE, text: renderCommandsPage(program) },
       ...[...sources, renderIncidentRunbooks].flatMap((source) => source(env)),
     ];
   } finally {
@@ -57,7 +60,7 @@ export async function generatedPages(program: Command, sources: readonly PageSou
 }
 
 export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): Command {
-  const run = createActionFactory(productionExample, io);
+  const run = createCommandActionFactory(productionExample, io);
   return declareExitCodes(new Command("docs"), { onError: EXIT.failed })
     .description("regenerate the generated pages of docs/")
     .option("--check", "write nothing; fail if a page is out of date")

@@ -1,8 +1,8 @@
 /** Writes drill measurements into docs/. If no drill was recorded, the pages keep their existing figures. */
 import { existsSync, readFileSync } from "node:fs";
-import { casesTable } from "../../drill/cases-table";
-import { DRILL_RECORD_PATH, JSON_FORMAT_VERSION, type DrillRecord } from "../../drill/report/json";
-import { drillSummary } from "../../drill/report/markdown";
+import { renderDrillCasesTable } from "../../drill/cases-table";
+import { DRILL_SUMMARY_PATH, JSON_FORMAT_VERSION, type SummarizedDrillReport } from "../../drill/report/json";
+import { renderDrillSummary } from "../../drill/report/markdown";
 import { replaceMarkedTables } from "./worker";
 
 export const DRILL_PAGE = "docs/reference/drill.md";
@@ -12,9 +12,9 @@ export const DRILL_PAGE = "docs/reference/drill.md";
  * @returns undefined if no drill was recorded in this checkout
  * @throws Error if the record has another format version
  */
-export function readDrillRecord(file = DRILL_RECORD_PATH): DrillRecord | undefined {
+export function readDrillRecord(file = DRILL_SUMMARY_PATH): SummarizedDrillReport | undefined {
   if (!existsSync(file)) return undefined;
-  const record = JSON.parse(readFileSync(file, "utf8")) as DrillRecord;
+  const record = JSON.parse(readFileSync(file, "utf8")) as SummarizedDrillReport;
   if (record.format !== JSON_FORMAT_VERSION)
     throw new Error(
       `${file} has format ${record.format}, and this code reads ${JSON_FORMAT_VERSION}, so ${DRILL_PAGE} cannot be made from it; run the drill again and record it`,
@@ -22,10 +22,10 @@ export function readDrillRecord(file = DRILL_RECORD_PATH): DrillRecord | undefin
   return record;
 }
 
-export function renderDrillPage(page: string, record: DrillRecord | undefined): string {
+export function renderDrillPage(page: string, record: SummarizedDrillReport | undefined): string {
   return replaceMarkedTables(
     page,
-    { cases: casesTable(), ...(record && { results: drillSummary(record) }) },
+    { cases: renderDrillCasesTable(), ...(record && { results: renderDrillSummary(record) }) },
     DRILL_PAGE,
   );
 }
@@ -34,7 +34,7 @@ export function renderDrillPage(page: string, record: DrillRecord | undefined): 
  * Copies the drill measurements from the previous docs/design/worker.md into the regenerated page, matching table rows
  * by id.
  */
-export function keepMeasurements(page: string, previous: string): string {
+export function carryOverDrillMeasurements(page: string, previous: string): string {
   const rows = previous.matchAll(/^\| `([\w-]+)`.*\| ([^|]+ samples?\)) \|/gm);
   const measured = new Map([...rows].map(([, id, cell]) => [id, cell]));
   return page.replace(/^\| `([\w-]+)`.*/gm, (row, id: string) =>

@@ -13,7 +13,7 @@ interface ComponentRow {
   readonly addresses: readonly string[];
 }
 
-export const FOUNDATION_ROWS: readonly ComponentRow[] = [
+export const FOUNDATION_COMPONENT_ROWS: readonly ComponentRow[] = [
   {
     component: "Tailnet policy: tags, grants, tests; merged into yours at plan time",
     addresses: [
@@ -161,16 +161,16 @@ export function listStackAddresses(stack: StackJson): string[] {
  * Terraform address prefixes, each with its row of the component table. Sorted longest first, so that the most specific
  * prefix matches.
  */
-const ROWS_BY_PREFIX = FOUNDATION_ROWS.flatMap((row) => row.addresses.map((prefix) => ({ row, prefix }))).sort(
-  (a, b) => b.prefix.length - a.prefix.length,
-);
+const ROWS_BY_PREFIX = FOUNDATION_COMPONENT_ROWS.flatMap((row) =>
+  row.addresses.map((prefix) => ({ row, prefix })),
+).sort((a, b) => b.prefix.length - a.prefix.length);
 
 /** Returns the Terraform addresses that belong to a row of the component table, by longest matching prefix. */
-export function rowAddresses(row: ComponentRow, all: readonly string[]): string[] {
+export function listComponentAddresses(row: ComponentRow, all: readonly string[]): string[] {
   return all.filter((address) => ROWS_BY_PREFIX.find(({ prefix }) => address.startsWith(prefix))?.row === row);
 }
 
-export function foundationPage(stack: StackJson): string {
+export function renderFoundationPage(stack: StackJson): string {
   const all = listStackAddresses(stack);
   return [
     "# What foundation contains",
@@ -181,9 +181,9 @@ export function foundationPage(stack: StackJson): string {
     "",
     "| component | Terraform address |",
     "|---|---|",
-    ...FOUNDATION_ROWS.map(
+    ...FOUNDATION_COMPONENT_ROWS.map(
       (row) =>
-        `| ${row.component} | ${rowAddresses(row, all)
+        `| ${row.component} | ${listComponentAddresses(row, all)
           .map((address) => `\`${address}\``)
           .join("<br>")} |`,
     ),

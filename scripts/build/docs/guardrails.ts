@@ -8,7 +8,7 @@ function formatRuleRow({ id, rule, defects }: (typeof RESOURCE_RULES)[number]): 
   return `| \`${id}\` | ${rule} | ${defects.length} |`;
 }
 
-export function guardrailsPage(): string {
+export function renderGuardrailsPage(): string {
   return [
     "# Guardrails",
     "",

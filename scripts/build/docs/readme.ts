@@ -7,7 +7,7 @@ import { replaceMarkedTables } from "./worker";
 export const README = "README.md";
 const MEASUREMENTS = "docs/reference/measured.md";
 
-export function readmePage(): string {
+export function renderReadmePage(): string {
   const figures = renderHeadlineFigures(readFileSync(MEASUREMENTS, "utf8"));
   return replaceMarkedTables(readFileSync(README, "utf8"), { figures }, README);
 }

@@ -5,7 +5,7 @@ import { commandPath } from "../../command/invocation";
 
 export const COMMANDS_PAGE = "docs/reference/commands.md";
 
-export function commandsPage(program: Command): string {
+export function renderCommandsPage(program: Command): string {
   const commands = listRunnableCommands(program);
   return `# Reference: commands
 

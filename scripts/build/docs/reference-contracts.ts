@@ -31,7 +31,7 @@ import type { Environment } from "../../../environments/schema";
 export const CONTRACTS_PAGE = "docs/reference/contracts.md";
 
 /** @param env the environment whose names and values the page shows, normally the production example */
-export function contractsPage(env: Environment): string {
+export function renderContractsPage(env: Environment): string {
   const { namespace } = env.nomad;
   const kv = kvPaths(namespace);
   const specs = new Map(APP_SERVICES.map((service) => [service, appEnvironment(env, service)]));

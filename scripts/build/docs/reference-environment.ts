@@ -4,9 +4,9 @@ import { Duration, Size } from "../../../contracts/units";
 import { environmentSchema } from "../../../environments/schema";
 import { defaultsFor } from "../../../environments/schema/defaults";
 import { valueAt } from "../../../environments/schema/paths";
-import { findFieldComments, membersKey, readSchemaComments, type SchemaComments } from "./schema-comments";
+import { findFieldComments, buildFieldNamesKey, readSchemaComments, type SchemaComments } from "./schema-comments";
 
-export interface FieldRow {
+export interface EnvironmentFieldRow {
   /** Dotted path of the field, such as "nomad.certificateRenewal" or "nodes[].ssh.port". */
   readonly path: string;
   /** The union variant that the field belongs to, such as "kind: hcp". Empty for the default variant. */
@@ -60,7 +60,7 @@ const parentPath = (path: string): string => path.replace(/\.?[^.]*$/, "");
  * Returns a table row for every field of the environment schema, in order. An object that repeats an earlier one gets a
  * single row that refers to the earlier one.
  */
-export function environmentRows(comments: SchemaComments): FieldRow[] {
+export function buildEnvironmentFieldRows(comments: SchemaComments): EnvironmentFieldRow[] {
   const listed = new Map<z.ZodType | string, string>();
 
   const members = ({ schema, path, variant, comment, fallback }: Field): Field[] => {
@@ -76,13 +76,15 @@ export function environmentRows(comments: SchemaComments): FieldRow[] {
     }));
   };
 
-  const objectRows = (field: Field): FieldRow[] => {
+  const objectRows = (field: Field): EnvironmentFieldRow[] => {
     const { schema, path, comment, fallback, optional } = field;
     const complete = schema.safeParse(fallback).success;
     const row = buildFieldRow({ ...field, fallback: complete && !optional ? fallback : undefined }, "object");
     // Sibling objects with the same fields differ only in their defaults, so one table row can describe a sibling whose
     // defaults are complete.
-    const key = complete ? `${parentPath(path)} ${membersKey(Object.keys(zodDefinition(schema).shape!))}` : schema;
+    const key = complete
+      ? `${parentPath(path)} ${buildFieldNamesKey(Object.keys(zodDefinition(schema).shape!))}`
+      : schema;
     const first = listed.get(key);
     if (first !== undefined) return [{ ...row, notes: [`Same fields as \`${first}\`.`] }];
     listed.set(key, path);
@@ -90,7 +92,7 @@ export function environmentRows(comments: SchemaComments): FieldRow[] {
     return [...(hasRow ? [row] : []), ...members(field).flatMap(walk)];
   };
 
-  const variantRows = (field: Field, discriminator: string, options: readonly z.ZodType[]): FieldRow[] => {
+  const variantRows = (field: Field, discriminator: string, options: readonly z.ZodType[]): EnvironmentFieldRow[] => {
     const values = options.map((option) => zodDefinition(zodDefinition(option).shape![discriminator]).values![0]);
     const variants = options.map((schema, i) => {
       const isDefault = values[i] === valueAt(field.fallback, [discriminator]);
@@ -109,7 +111,7 @@ export function environmentRows(comments: SchemaComments): FieldRow[] {
     ];
   };
 
-  const walk = (field: Field): FieldRow[] => {
+  const walk = (field: Field): EnvironmentFieldRow[] => {
     const { type, innerType, defaultValue, element, discriminator, options } = zodDefinition(field.schema);
     if (type === "optional") return walk({ ...field, schema: innerType!, optional: true });
     if (type === "prefault") return walk({ ...field, schema: innerType!, fallback: field.fallback ?? defaultValue });
@@ -135,7 +137,7 @@ export function environmentRows(comments: SchemaComments): FieldRow[] {
 function buildFieldRow(
   { schema, path, variant, comment = "", fallback, optional, templated }: Field,
   type: string,
-): FieldRow {
+): EnvironmentFieldRow {
   const [description, stated] = comment.split(/\s*@default /) as [string, string?];
   const row = { path, variant, type, description };
   if (stated !== undefined) return { ...row, default: stated === "required" ? stated : `\`${stated}\``, notes: [] };
@@ -194,12 +196,12 @@ function formatType(schema: z.ZodType): string {
 
 export const ENVIRONMENT_PAGE = "docs/reference/environment.md";
 
-export function environmentPage(root: string): string {
-  const rows = environmentRows(readSchemaComments(root));
-  const section = ({ path }: FieldRow): string => path.split(/[.[]/)[0];
+export function renderEnvironmentPage(root: string): string {
+  const rows = buildEnvironmentFieldRows(readSchemaComments(root));
+  const section = ({ path }: EnvironmentFieldRow): string => path.split(/[.[]/)[0];
   const sections = [...new Set(rows.map(section))];
   const single = sections.filter((name) => rows.filter((row) => section(row) === name).length === 1);
-  const table = (of: readonly FieldRow[]): string[] => [
+  const table = (of: readonly EnvironmentFieldRow[]): string[] => [
     "| field | type | default | description |",
     "|---|---|---|---|",
     ...of.map((row) => {

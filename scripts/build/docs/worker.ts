@@ -7,14 +7,14 @@ import { z } from "zod";
 import { PROMISES } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { INEQUALITIES, marginMs } from "../../../environments/singleton/inequalities";
-import type { MarginId } from "../../drill/analysis-margins";
-import type { BoundId } from "../../drill/result";
+import { LEASE_TIMING_INEQUALITIES, inequalityMarginMs } from "../../../environments/singleton/inequalities";
+import type { TimingMarginId } from "../../drill/analysis-margins";
+import type { TimingGuaranteeId } from "../../drill/result";
 import { WORKER_SETTING_ROWS } from "./worker-settings";
 
 export const WORKER_PAGE = "docs/design/worker.md";
 /** The report that `gvfx drill singleton` writes. */
-export const DRILL_REPORT = "docs/drill.json";
+export const DRILL_REPORT_PATH = "docs/drill.json";
 
 const marginSchema = z.object({
   /** The longest duration among the samples. */
@@ -23,25 +23,27 @@ const marginSchema = z.object({
   of: z.union([z.number().nonnegative(), z.string()]),
   samples: z.number().int().positive(),
 });
-export const drillMarginsSchema = z.object({ margins: z.record(z.string(), marginSchema) });
-type Margins = z.infer<typeof drillMarginsSchema>["margins"];
+export const drillTimingMarginsSchema = z.object({ margins: z.record(z.string(), marginSchema) });
+type Margins = z.infer<typeof drillTimingMarginsSchema>["margins"];
 
 /** Reads the timing margins that the last drill measured. Returns an empty object if there is no report. */
-export function readDrillMargins(file = DRILL_REPORT): Margins {
+export function readDrillTimingMargins(file = DRILL_REPORT_PATH): Margins {
   let text: string;
   try {
     text = readFileSync(file, "utf8");
   } catch {
     return {};
   }
-  return drillMarginsSchema.parse(JSON.parse(text)).margins;
+  return drillTimingMarginsSchema.parse(JSON.parse(text)).margins;
 }
 
 /**
  * The intervals that the singleton drill measures to verify the worker lease's timing constraints, each as start event,
  * end event and limit.
  */
-const MEASURED_INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [string, string, string]>> = {
+const MEASURED_INTERVALS: Readonly<
+  Record<Exclude<TimingMarginId, TimingGuaranteeId>, readonly [string, string, string]>
+> = {
   "dead-after": ["the last successful renewal is sent", "all processes are confirmed dead", "`lease.deadAfter`"],
   "take-over": [
     "that renewal, or a killed worker's last tick",
@@ -53,7 +55,7 @@ const MEASURED_INTERVALS: Readonly<Record<Exclude<MarginId, BoundId>, readonly [
 };
 
 /** Renders the worker page's tables, keyed by marker name. */
-export function workerTables(environments: readonly Environment[], margins: Margins): Record<string, string> {
+export function renderWorkerPageTables(environments: readonly Environment[], margins: Margins): Record<string, string> {
   return {
     promises: formatMarkdownTable(
       ["id", "interval", "limit", "longest measured"],
@@ -74,11 +76,12 @@ export function workerTables(environments: readonly Environment[], margins: Marg
     ),
     inequalities: formatMarkdownTable(
       ["id", "inequality", ...environments.map(({ name }) => `${name}: margin`), "minimum margin", "why", "source"],
-      INEQUALITIES.map((inequality) => [
+      LEASE_TIMING_INEQUALITIES.map((inequality) => [
         `\`${inequality.id}\` (${inequality.kind})`,
         inequality.statement,
         ...environments.map(
-          (env) => `${inequality.left(env)} ≤ ${inequality.right(env)}: ${Duration.ms(marginMs(inequality, env))}`,
+          (env) =>
+            `${inequality.left(env)} ≤ ${inequality.right(env)}: ${Duration.ms(inequalityMarginMs(inequality, env))}`,
         ),
         `${inequality.atLeast}`,
         inequality.why,
@@ -123,9 +126,9 @@ export function replaceMarkedTables(
 }
 
 /** @param example the environment whose values the tables show. The lab uses the same values. */
-export function workerPage(example: Environment): string {
+export function renderWorkerPage(example: Environment): string {
   return replaceMarkedTables(
     readFileSync(WORKER_PAGE, "utf8"),
-    workerTables([{ ...example, name: "example" }], readDrillMargins()),
+    renderWorkerPageTables([{ ...example, name: "example" }], readDrillTimingMargins()),
   );
 }

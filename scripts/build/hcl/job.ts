@@ -1,7 +1,15 @@
 /** Converts a job from Nomad's API form to a job specification in HCL. */
 import type { ApiConstraint, ApiGroup, ApiJob, ApiPort, ApiService, ApiTask } from "../../../constructs/nomad/api";
 import { Duration } from "../../../contracts/units";
-import { formatBlock, formatComment, formatMap, formatText, formatValue, quote, type BodyItem } from "./syntax";
+import {
+  formatBlock,
+  formatComment,
+  formatMap,
+  formatHeredocOrString,
+  formatValue,
+  quote,
+  type HclBodyItem,
+} from "./syntax";
 
 /** Maps the text of a template to the HCL expression that reads it from a file. */
 export type FileReferences = ReadonlyMap<string, string>;
@@ -12,7 +20,7 @@ interface Context {
   readonly files: FileReferences;
 }
 
-type Converter<T> = (value: T, context: Context) => BodyItem[];
+type Converter<T> = (value: T, context: Context) => HclBodyItem[];
 
 /** Marks a field that is its block's label. */
 const LABEL = Symbol("label");
@@ -30,7 +38,7 @@ function convertBlock<T extends object>(type: string, fields: FieldMapping<T>, o
   for (const key of Object.keys(object))
     if (!Object.hasOwn(fields, key)) throwUnsupportedField(`${context.path}.${key}`);
   const labels = new Set<string>();
-  const items: BodyItem[] = [];
+  const items: HclBodyItem[] = [];
   for (const key of Object.keys(fields) as (keyof T & string)[]) {
     const field = fields[key] as string | typeof LABEL | Converter<unknown>;
     const value = object[key];
@@ -103,7 +111,7 @@ const TASK_FIELDS: FieldMapping<ApiTask> = {
   Vault: blockConverter("vault", { Role: "role", ChangeMode: "change_mode", Env: "env", DisableFile: "disable_file" }),
   Templates: repeatedBlockConverter("template", {
     DestPath: "destination",
-    EmbeddedTmpl: (text, { files }) => [{ name: "data", expression: files.get(text) ?? formatText(text) }],
+    EmbeddedTmpl: (text, { files }) => [{ name: "data", expression: files.get(text) ?? formatHeredocOrString(text) }],
     Envvars: "env",
     Perms: "perms",
     ChangeMode: "change_mode",

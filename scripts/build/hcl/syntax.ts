@@ -1,7 +1,8 @@
 /** Writes HCL in the layout of `nomad fmt`. */
 
 /** An attribute, or the lines of a block. */
-export type BodyItem = { readonly name: string; readonly expression: string } | { readonly lines: readonly string[] };
+export type HclBodyItem =
+  { readonly name: string; readonly expression: string } | { readonly lines: readonly string[] };
 
 const WIDTH = 100;
 const INDENT = "  ";
@@ -11,7 +12,7 @@ const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\
 const indent = (line: string): string => (line.trim() === "" ? line : INDENT + line);
 
 /** Formats a block's body: single-line attributes first, aligned, then the other items, separated by blank lines. */
-function formatBody(items: readonly BodyItem[]): string[] {
+function formatBody(items: readonly HclBodyItem[]): string[] {
   const attributes = items.filter((item) => "name" in item);
   const short = attributes.filter(({ expression }) => !expression.includes("\n"));
   const long = attributes.filter((attribute) => !short.includes(attribute));
@@ -27,7 +28,7 @@ function formatBody(items: readonly BodyItem[]): string[] {
     .slice(1);
 }
 
-export function formatBlock(header: string, items: readonly BodyItem[]): string[] {
+export function formatBlock(header: string, items: readonly HclBodyItem[]): string[] {
   return items.length === 0 ? [`${header} {}`] : [`${header} {`, ...formatBody(items), "}"];
 }
 
@@ -35,7 +36,7 @@ export function formatBlock(header: string, items: readonly BodyItem[]): string[
  * Formats a map as a block with sorted keys. Uses an object instead if a key needs quotes, which a block does not
  * allow.
  */
-export function formatMap(name: string, map: object): BodyItem {
+export function formatMap(name: string, map: object): HclBodyItem {
   const items = Object.entries(map)
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => ({ name, expression: formatValue(value) }));
@@ -65,7 +66,7 @@ export function quote(text: string): string {
 }
 
 /** Formats text as a heredoc if that preserves it exactly, otherwise as a quoted string. */
-export function formatText(text: string): string {
+export function formatHeredocOrString(text: string): string {
   const lines = escapeInterpolation(text).split("\n");
   const endsWithNewline = lines.pop() === "";
   // An indented heredoc can alter the text: HCL strips the indentation that all lines share, including any combining

@@ -1,6 +1,6 @@
 /** Runbook for the loss of the machine that stores the Terraform states. */
 import type { Environment } from "../../../environments/schema";
-import { createNewKitInstruction, KIT_NOTE, restoreKitFilesStep } from "./recovery";
+import { createNewKitInstruction, RECOVERY_KIT_NOTE, restoreKitFilesStep } from "./recovery";
 import type { Runbook } from "./runbook";
 import { inlineCode } from "./shell";
 
@@ -14,7 +14,7 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
         "Trading, backups and alerts continue.",
     ],
     check: [
-      KIT_NOTE,
+      RECOVERY_KIT_NOTE,
       "The kit does not hold your own [credentials](../../README.md#prerequisites): " +
         "Tailscale, an SSH key that the nodes accept, and the tokens of Consul, Vault and the providers.",
     ],

@@ -4,7 +4,7 @@ import type { Environment } from "../../../environments/schema";
 import type { RunbookStep } from "./runbook";
 import { inlineCode } from "./shell";
 
-export const KIT_NOTE =
+export const RECOVERY_KIT_NOTE =
   "KIT is the newest [recovery kit](../guides/recovery-kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
 
 /**

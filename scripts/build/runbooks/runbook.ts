@@ -1,18 +1,18 @@
 /**
  * Types of the incident runbooks. The cutover and data move runbooks are instead generated from their commands' steps.
  */
-import type { StepText } from "../../procedure/step";
+import type { StepRunbookText } from "../../procedure/step";
 
-export interface RunbookStep extends StepText {
+export interface RunbookStep extends StepRunbookText {
   /** Instructions to follow, in order, before the step's check. Markdown. @default none */
   readonly actions?: readonly string[];
 }
 
 /** A paragraph of Markdown, or a step. Steps are numbered across the sections. */
-export type Block = string | RunbookStep;
+export type ParagraphOrStep = string | RunbookStep;
 
 /** The blocks of one runbook section; at least one. */
-type Section = readonly [Block, ...Block[]];
+type Section = readonly [ParagraphOrStep, ...ParagraphOrStep[]];
 
 export interface Runbook {
   /** The page's file name, without folder or extension. */
@@ -26,9 +26,10 @@ export interface Runbook {
   readonly verification: Section;
 }
 
-export const SECTIONS = ["symptom", "check", "action", "verification"] as const;
+export const RUNBOOK_SECTION_NAMES = ["symptom", "check", "action", "verification"] as const;
 
-const listBlocks = (runbook: Runbook): Block[] => SECTIONS.flatMap((section) => runbook[section]);
+const listBlocks = (runbook: Runbook): ParagraphOrStep[] =>
+  RUNBOOK_SECTION_NAMES.flatMap((section) => runbook[section]);
 
 export const listSteps = (runbook: Runbook): RunbookStep[] =>
   listBlocks(runbook).filter((block) => typeof block !== "string");

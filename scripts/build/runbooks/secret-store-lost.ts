@@ -1,6 +1,11 @@
 /** Runbook for the loss of Vault's storage, or of the secrets in Nomad Variables. */
 import type { Environment } from "../../../environments/schema";
-import { createNewKitInstruction, firstDeployCredentialsInstruction, KIT_NOTE, withNpmSilentFlag } from "./recovery";
+import {
+  createNewKitInstruction,
+  firstDeployCredentialsInstruction,
+  RECOVERY_KIT_NOTE,
+  withNpmSilentFlag,
+} from "./recovery";
 import type { Runbook } from "./runbook";
 import { inlineCode } from "./shell";
 
@@ -14,7 +19,7 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
       "**Do not run `secrets init`.** New values would open neither the databases nor the backups, and would invalidate Convex's admin key.",
     ],
     check: [
-      KIT_NOTE,
+      RECOVERY_KIT_NOTE,
       `To list or restore backups meanwhile, load their keys from the kit: ${inlineCode(`eval "$(${withNpmSilentFlag(gvfx)} kit keys KIT)"`)}. Close that shell afterwards.`,
       {
         title: "list the missing secrets",

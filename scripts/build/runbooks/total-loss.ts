@@ -3,7 +3,7 @@ import type { Environment } from "../../../environments/schema";
 import { kvPaths } from "../../../contracts/kv";
 import {
   firstDeployCredentialsInstruction,
-  KIT_NOTE,
+  RECOVERY_KIT_NOTE,
   restoreFromS3Step,
   restoreKitFilesStep,
   resumeTradingStep,
@@ -30,7 +30,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
     check: [
       "You need the repository, the S3 bucket of `dataPlane.backup.s3`, and the kit; without a kit, see [nomad-servers-lost.md](nomad-servers-lost.md). " +
         "The rebuilt platform keeps its CA and secrets, Convex's admin key included. The RPO is one `interval` plus one run.",
-      KIT_NOTE,
+      RECOVERY_KIT_NOTE,
     ],
     action: [
       "**Keep the order.** Before step 5, run neither `secrets init` nor `deploy` without a stack name. If you still have the laptop, skip step 1.",

@@ -2,15 +2,15 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { loadEnvironment } from "../../../environments/load";
-import { labMachines, publishedAddress } from "../../systems/lab/machines";
+import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/machines";
 import { captureDashboard } from "./capture";
 
 const SCREENSHOT_FILE = "docs/images/dashboard.png";
 
 async function writeScreenshot(): Promise<void> {
   const env = loadEnvironment("lab");
-  const [address] = labMachines(env, env.lab!).flatMap(
-    (machine) => publishedAddress(machine, Number(env.metrics!.port)) ?? [],
+  const [address] = listLabMachines(env, env.lab!).flatMap(
+    (machine) => findPublishedPortAddress(machine, Number(env.metrics!.port)) ?? [],
   );
   const png = await captureDashboard(`http://${address}`);
   mkdirSync(dirname(SCREENSHOT_FILE), { recursive: true });

@@ -4,8 +4,8 @@ import type { Environment } from "../../../environments/schema";
 import { pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
 import { intervalMs } from "./interval";
-import { type CoverageCell, type CoverageVerdict, type Series } from "./report";
-import { analyzeCandleSeries, formatTimeSpan, analyzeTimeSeries, type Window } from "./series";
+import { type PairFeedCoverage, type CoverageVerdict, type SeriesCoverage } from "./report";
+import { analyzeCandleSeries, formatTimeSpan, analyzeTimeSeries, type CoverageTimeWindow } from "./series";
 
 export type CoverageSettings = Environment["coverage"];
 
@@ -15,7 +15,7 @@ export const MAX_CLOCK_AHEAD_MS = 60_000;
 const MAX_REASONS = 6;
 
 /** Row timestamps in epoch milliseconds, or the reason why they could not be read. */
-export type TimestampReading = readonly number[] | { readonly unread: string };
+export type RowTimestampsResult = readonly number[] | { readonly unread: string };
 
 /**
  * Returns the time window in which a feed is checked. For long candle intervals, it is widened to at least two candles.
@@ -25,13 +25,13 @@ export function coverageWindow(
   { history, live }: CoverageSettings,
   now: number,
   interval?: string,
-): Window {
+): CoverageTimeWindow {
   const from = now - (FEED_RECORDS[feed].past ? history : live).milliseconds;
   return { now, from: interval === undefined ? from : Math.min(from, now - 2 * intervalMs(interval)) };
 }
 
 interface SeriesVerdict {
-  readonly series?: Series;
+  readonly series?: SeriesCoverage;
   readonly verdict: CoverageVerdict;
   readonly reason?: string;
 }
@@ -40,12 +40,12 @@ interface SeriesVerdict {
  * Judges whether a pair has every expected candle in each interval.
  * @param readings candle open times, by interval
  */
-export function assessCandles(
+export function assessCandleCoverage(
   pair: string,
-  readings: ReadonlyMap<string, TimestampReading>,
+  readings: ReadonlyMap<string, RowTimestampsResult>,
   settings: CoverageSettings,
   now: number,
-): CoverageCell {
+): PairFeedCoverage {
   const late = settings.maxSilence.candles.milliseconds;
   const judged = [...readings].map(([interval, reading]): SeriesVerdict => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: `${interval}: ${reading.unread}` };
@@ -70,13 +70,13 @@ export function assessCandles(
   return buildCoverageCell(pair, "candles", settings, now, judged);
 }
 
-export function assessTimedFeed(
+export function assessFeedCoverage(
   pair: string,
   feed: Exclude<Feed, "candles">,
-  reading: TimestampReading,
+  reading: RowTimestampsResult,
   settings: CoverageSettings,
   now: number,
-): CoverageCell {
+): PairFeedCoverage {
   const allowed = settings.maxSilence[feed];
   const judge = (): SeriesVerdict => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: reading.unread };
@@ -99,7 +99,7 @@ export function assessTimedFeed(
   return buildCoverageCell(pair, feed, settings, now, [judge()]);
 }
 
-function describeClockSkew({ newest }: Series, now: number): string | undefined {
+function describeClockSkew({ newest }: SeriesCoverage, now: number): string | undefined {
   const ahead = newest === undefined ? 0 : Date.parse(newest) - now;
   return ahead > MAX_CLOCK_AHEAD_MS
     ? `its newest row is dated ${newest}, ${formatTimeSpan(ahead)} ahead of the clock where Convex runs: one of the clocks is wrong, or the row is`
@@ -112,7 +112,7 @@ function buildCoverageCell(
   settings: CoverageSettings,
   now: number,
   judged: readonly SeriesVerdict[],
-): CoverageCell {
+): PairFeedCoverage {
   const reasons = judged.flatMap(({ reason }) => reason ?? []);
   return {
     pair,

@@ -6,16 +6,16 @@ import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
-import { resolveSideUrls, type Side } from "../../systems/sides";
+import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
 import { readSecretValue } from "../../systems/secrets";
-import { convexAccess } from "../../systems/convex/access";
+import { createConvexAccess } from "../../systems/convex/access";
 import { createIngestionClient, type IngestionClient } from "../../systems/app/ingestion";
 import { requestApp } from "../../systems/app/request";
-import { appDatabase } from "./app-database";
+import { marketDataDatabase } from "./app-database";
 import { createConvexQueryClient } from "../../systems/convex/queries";
-import { convexMarketData } from "./convex-market-data";
-import { withResolvedPairs, type MarketData } from "./market-data";
-import { postgresMarketData } from "./postgres-market-data";
+import { createConvexMarketData } from "./convex-market-data";
+import { withPairAliasesResolved, type MarketData } from "./market-data";
+import { createPostgresMarketData } from "./postgres-market-data";
 
 const API_TOKEN_VARIABLE = "API_TOKEN";
 /** Timeout for the API's health check. It is short, because the app serves /health from memory. */
@@ -34,16 +34,16 @@ export interface BackfillAccess {
  * Creates the API and market data clients for the legacy host or for Nomad.
  * @throws Error if the lab is down, or does not publish a required port
  */
-export function backfillAccess(connection: Connection, side: Side, signal?: AbortSignal): BackfillAccess {
+export function createBackfillAccess(connection: Connection, side: CutoverSide, signal?: AbortSignal): BackfillAccess {
   const { markets, tuning } = connection.env;
-  const convex = convexAccess(connection, side);
-  const inConvex = convexMarketData(createConvexQueryClient(convex.address, signal), () => convex.adminKey());
+  const convex = createConvexAccess(connection, side);
+  const inConvex = createConvexMarketData(createConvexQueryClient(convex.address, signal), () => convex.adminKey());
   const pairs = markets.bingxOverride ?? allPairs(markets);
   const stored = inPostgres(tuning.worker, STORE_SWITCHES.marketData)
-    ? postgresMarketData(appDatabase(connection, side, signal), pairs, inConvex)
+    ? createPostgresMarketData(marketDataDatabase(connection, side, signal), pairs, inConvex)
     : inConvex;
   return {
-    data: withResolvedPairs(stored, pairs),
+    data: withPairAliasesResolved(stored, pairs),
     api: async () => {
       const token = await readApiToken(connection, side);
       return createIngestionClient(await findHealthyAddress(apiAddresses(connection, side), side, signal), token, side);
@@ -55,9 +55,9 @@ export function backfillAccess(connection: Connection, side: Side, signal?: Abor
  * Returns the URLs of the app's API. On Nomad, these are the gateways of both app nodes.
  * @throws Error if the lab does not publish the API's port
  */
-export function apiAddresses(connection: Connection, side: Side): string[] {
+export function apiAddresses(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;
-  return resolveSideUrls(connection, side, {
+  return resolveCutoverSideUrls(connection, side, {
     what: "the app's api",
     nomad: env.ports.api,
     legacy: env.legacy.ports.api,
@@ -66,7 +66,7 @@ export function apiAddresses(connection: Connection, side: Side): string[] {
 
 async function findHealthyAddress(
   addresses: readonly string[],
-  side: Side,
+  side: CutoverSide,
   signal: AbortSignal | undefined,
 ): Promise<string> {
   const failures: string[] = [];
@@ -94,7 +94,7 @@ async function findHealthyAddress(
 }
 
 /** Returns the app's API_TOKEN. Legacy may run without one, in which case it accepts every request. */
-export async function readApiToken(connection: Connection, side: Side): Promise<string | undefined> {
+export async function readApiToken(connection: Connection, side: CutoverSide): Promise<string | undefined> {
   return side === "legacy"
     ? connection.variables[API_TOKEN_VARIABLE]?.trim() || undefined
     : readSecretValue(connection, API_TOKEN_VARIABLE);

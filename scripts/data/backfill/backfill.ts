@@ -6,10 +6,10 @@
 import type { Progress, ProgressStep } from "../../command/progress";
 import { pluralize } from "../../command/format";
 import { coverageWindow, type CoverageSettings } from "./assess";
-import { ingestWhenLockIsFree, type BackfillSources } from "./ingest-call";
-import { waitForCallOutcome, type PollingOptions } from "./run-polling";
+import { ingestWhenLockIsFree, type BackfillClients } from "./ingest-call";
+import { waitForIngestOutcome, type PollingOptions } from "./run-polling";
 import { intervalMs } from "./interval";
-import type { PairOutcome, PairResult } from "./journal";
+import type { PairBackfillOutcome, PairBackfillResult } from "./journal";
 import type { CandleTimeRange, MarketData } from "./market-data";
 
 /** Number of candles that the app fetches from the exchange per request. */
@@ -31,7 +31,7 @@ export interface BackfillOptions extends PollingOptions {
  * @returns a result for each pair, including pairs that an earlier run completed
  * @throws DatabaseMismatchError, an AbortError if interrupted, or Error if the API or Convex is unreachable
  */
-export async function backfill(sources: BackfillSources, options: BackfillOptions): Promise<PairResult[]> {
+export async function backfill(sources: BackfillClients, options: BackfillOptions): Promise<PairBackfillResult[]> {
   const { journal, data } = sources;
   const earlier = new Map(journal.state.done.map((result) => [result.pair, result]));
   if (journal.resumed)
@@ -39,7 +39,7 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
   const { open } = journal.state;
   if (open) {
     options.say(`an earlier run was interrupted while waiting for ${open.pair}; checking the app's records`);
-    const fate = await waitForCallOutcome(data, open, options);
+    const fate = await waitForIngestOutcome(data, open, options);
     const before = journal.state.begun.get(open.pair);
     journal.write({
       event: "called",
@@ -49,7 +49,7 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
       rows: "run" in fate ? fate.run.rows : 0,
     });
   }
-  const results: PairResult[] = [];
+  const results: PairBackfillResult[] = [];
   for (const pair of options.pairs) {
     const done = earlier.get(pair);
     if (done) {
@@ -77,16 +77,16 @@ export async function backfill(sources: BackfillSources, options: BackfillOption
 
 async function backfillPair(
   pair: string,
-  sources: BackfillSources,
+  sources: BackfillClients,
   options: BackfillOptions,
   step: ProgressStep,
-): Promise<PairResult> {
+): Promise<PairBackfillResult> {
   const { data, journal } = sources;
   const { settings, maxCalls, maxBatches } = options;
   const begun = journal.state.begun.get(pair);
   let [calls, rows] = [begun?.calls ?? 0, begun?.rows ?? 0];
   let notes: string | undefined;
-  const result = (outcome: PairOutcome, note = notes): PairResult => ({
+  const result = (outcome: PairBackfillOutcome, note = notes): PairBackfillResult => ({
     pair,
     outcome,
     calls,

@@ -5,22 +5,22 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseDuration, parsePositiveInteger } from "../../command/options";
 import { EXIT } from "../../command/exit-codes";
-import { withClaim, yesOption } from "../../procedure/open-claims";
+import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
-import { SIDES, type Side } from "../../systems/sides";
+import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { explainConvexError } from "../convex/error-hints";
 import { pluralize } from "../../command/format";
 import { backfill, type BackfillOptions } from "./backfill";
-import { backfillAccess, ingestionRunTimeout, type BackfillAccess } from "./backfill-access";
-import { openJournal, type PairResult } from "./journal";
+import { createBackfillAccess, ingestionRunTimeout, type BackfillAccess } from "./backfill-access";
+import { openJournal, type PairBackfillResult } from "./journal";
 import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
-import { describeStore, formatCoverage } from "./text";
+import { describeMarketDataStore, formatCoverage } from "./text";
 
 /**
  * Default limit on batches per ingest call. It matches the app's limit for filling a gap (DATA_GAP_HEAL_MAX_BATCHES).
@@ -42,7 +42,7 @@ const VERDICT_EXIT_CODES: Readonly<Record<CoverageVerdict, number>> = {
 export interface BackfillDependencies extends CommandIo {
   readonly access?: (
     connection: Connection,
-    side: Side,
+    side: CutoverSide,
     signal: AbortSignal,
   ) => BackfillAccess | Promise<BackfillAccess>;
   /** Returns the folder for journals and reports. @default .gvfx/<environment>/data */
@@ -56,7 +56,7 @@ export interface BackfillDependencies extends CommandIo {
 interface CoverageFlags {
   readonly pairs?: string;
   readonly gold: boolean;
-  readonly side: Side;
+  readonly side: CutoverSide;
   readonly wait?: Duration;
 }
 
@@ -69,12 +69,12 @@ interface BackfillFlags extends CoverageFlags {
 
 export function backfillCommands(environment: () => Environment, io: BackfillDependencies = {}): Command[] {
   const {
-    access = backfillAccess,
+    access = createBackfillAccess,
     folder = (env) => join(".gvfx", env.name, "data"),
     wait = (time, signal) => sleep(time.milliseconds, undefined, { signal }),
     clock = () => performance.now(),
   } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
 
   /** Repeats the market data coverage check until it passes, or `--wait` has elapsed. */
   const measureUntilPass = async (
@@ -107,7 +107,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
         .default(DEFAULT_MAX_CALLS),
     )
     .option("--fresh", "start over instead of resuming an unfinished backfill", false)
-    .addOption(yesOption())
+    .addOption(continueWithoutClaimOption())
     .addHelpText("after", BACKFILL_HELP)
     .action(
       run(
@@ -119,7 +119,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
           const api = await opened.api();
           const say = json ? () => undefined : write;
           say(
-            `Backfill of ${pairs.join(", ")} through the API at ${api.address}; existing data is read from ${describeStore(opened.data.address)}`,
+            `Backfill of ${pairs.join(", ")} through the API at ${api.address}; existing data is read from ${describeMarketDataStore(opened.data.address)}`,
           );
           const journal = openJournal(
             join(folder(env), "backfill"),
@@ -184,7 +184,9 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     return command
       .option("--pairs <list>", "comma-separated pairs (default: the crypto section)")
       .option("--gold", "include the gold section", false)
-      .addOption(new Option("--side <side>", "which side's API and Convex to use").choices(SIDES).default("nomad"))
+      .addOption(
+        new Option("--side <side>", "which side's API and Convex to use").choices(CUTOVER_SIDES).default("nomad"),
+      )
       .option(
         "--wait <duration>",
         "repeat the coverage check for up to this long until all pass, for example 20m after starting the worker",
@@ -194,7 +196,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   }
 }
 
-function formatPairResult({ pair, outcome, calls, rows, note }: PairResult): string {
+function formatPairResult({ pair, outcome, calls, rows, note }: PairBackfillResult): string {
   return `${pair}: ${outcome}, ${pluralize(calls, "call")}, ${rows} rows${note ? `; ${note}` : ""}`;
 }
 

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { ConvexQueryClient } from "../../systems/convex/queries";
-import { LOCK_FEED, type CandleTimeRange, type IngestionRun, type MarketData } from "./market-data";
+import { INGEST_LOCK_FEED, type CandleTimeRange, type IngestionRun, type MarketData } from "./market-data";
 
 /** Rows per page: a quarter of Convex's read limit per function, so that wide rows fit too. */
 const PAGE_SIZE = 4_000;
@@ -65,7 +65,7 @@ function parseRowTime(value: unknown, table: string, field: string): number {
  * @param rowsPerPage
  * @default 4,000, a quarter of Convex's read limit per function
  */
-export function convexMarketData(
+export function createConvexMarketData(
   calls: ConvexQueryClient,
   adminKey?: () => Promise<string>,
   rowsPerPage = PAGE_SIZE,
@@ -152,7 +152,11 @@ export function convexMarketData(
     },
     async lockRuns() {
       const { data } = runsSchema.parse(
-        await calls.query("ingestion_runs:list", { source_type: "bingx", feed: LOCK_FEED, page_size: RUNS_PAGE_SIZE }),
+        await calls.query("ingestion_runs:list", {
+          source_type: "bingx",
+          feed: INGEST_LOCK_FEED,
+          page_size: RUNS_PAGE_SIZE,
+        }),
       );
       return data.map((run): IngestionRun => ({
         id: run.id,

@@ -6,13 +6,13 @@ import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { IngestionClient, IngestResult, IngestRequest } from "../../systems/app/ingestion";
 import {
-  waitForCallOutcome,
+  waitForIngestOutcome,
   findRunStartedByCall,
-  waitForLock,
-  type PreCallState,
+  waitForIngestLock,
+  type StateBeforeIngestCall,
   type PollingOptions,
 } from "./run-polling";
-import type { BackfillJournal, PairOutcome } from "./journal";
+import type { BackfillJournal, PairBackfillOutcome } from "./journal";
 import type { MarketData } from "./market-data";
 
 /**
@@ -26,7 +26,7 @@ const MIN_ATTEMPTS = 21;
  */
 const MAX_RETRY_SECONDS = 15;
 
-export interface BackfillSources {
+export interface BackfillClients {
   readonly api: IngestionClient;
   readonly data: MarketData;
   readonly journal: BackfillJournal;
@@ -39,17 +39,17 @@ export class DatabaseMismatchError extends Error {
       `the API at ${api} ingested, but Convex at ${convex} has no record of it: that API uses another Convex.\n` +
         `Fix: after the data move, use --side nomad; if you did, update the gateway: gvfx deploy app`,
     );
-    this.name = "OtherDatabase";
+    this.name = "DatabaseMismatchError";
   }
 }
 
 /** An ingest call that failed or was refused. */
 interface CallFailure {
-  readonly outcome: Extract<PairOutcome, "failed" | "refused">;
+  readonly outcome: Extract<PairBackfillOutcome, "failed" | "refused">;
   readonly note: string;
 }
 
-export type CallResult = { readonly rows: number; readonly writtenAs?: string } | CallFailure;
+export type IngestCallResult = { readonly rows: number; readonly writtenAs?: string } | CallFailure;
 
 /**
  * Makes one ingest call as soon as the app's ingest lock is free, and waits for its outcome.
@@ -62,10 +62,10 @@ export type CallResult = { readonly rows: number; readonly writtenAs?: string } 
 export async function ingestWhenLockIsFree(
   call: IngestRequest,
   number: number,
-  sources: BackfillSources,
+  sources: BackfillClients,
   waiting: PollingOptions,
   signal?: AbortSignal,
-): Promise<CallResult> {
+): Promise<IngestCallResult> {
   // Read the database's clock before waiting for the ingest lock. With Postgres, the read opens an SSH connection; done
   // later, it would give the worker time to retake the lock.
   const clockOffset = (await sources.data.now()) - Date.now();
@@ -73,9 +73,9 @@ export async function ingestWhenLockIsFree(
   const began = waiting.clock();
   for (let attempt = 1; ; attempt++) {
     signal?.throwIfAborted();
-    const runs = await waitForLock(sources.data, now, waiting);
+    const runs = await waitForIngestLock(sources.data, now, waiting);
     if (runs) {
-      const made: PreCallState = { at: now(), known: runs.map(({ id }) => id) };
+      const made: StateBeforeIngestCall = { at: now(), known: runs.map(({ id }) => id) };
       const result = await sendIngestCall(call, number, made, sources, waiting, signal);
       if (result !== "skipped") return result;
     }
@@ -94,11 +94,11 @@ export async function ingestWhenLockIsFree(
 async function sendIngestCall(
   call: IngestRequest,
   number: number,
-  made: PreCallState,
-  { api, data, journal }: BackfillSources,
+  made: StateBeforeIngestCall,
+  { api, data, journal }: BackfillClients,
   waiting: PollingOptions,
   signal?: AbortSignal,
-): Promise<CallResult | "skipped"> {
+): Promise<IngestCallResult | "skipped"> {
   const { pair } = call;
   journal.write({ event: "calling", pair, call: number, at: made.at, known: [...made.known] });
   const recordOutcome = (outcome: string, rows: number): void =>
@@ -127,12 +127,12 @@ async function sendIngestCall(
 
 async function resolveCallResult(
   answer: IngestResult,
-  made: PreCallState,
+  made: StateBeforeIngestCall,
   pair: string,
   api: IngestionClient,
   data: MarketData,
   waiting: PollingOptions,
-): Promise<CallResult | "skipped"> {
+): Promise<IngestCallResult | "skipped"> {
   switch (answer.outcome) {
     case "skipped":
       return "skipped";
@@ -150,7 +150,7 @@ async function resolveCallResult(
       waiting.say(
         `no answer about ${pair} (${answer.reason}); the ingest may still be running: checking the app's records`,
       );
-      const fate = await waitForCallOutcome(data, made, waiting);
+      const fate = await waitForIngestOutcome(data, made, waiting);
       if (fate.outcome === "succeeded") return { rows: fate.run.rows };
       if (fate.outcome === "never-began") {
         // If another run has taken the ingest lock, the app skipped this call. Under load, even that response can be

@@ -8,24 +8,24 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { JsonLinesFile } from "../../procedure/json-lines";
 import { acquireLockFile } from "../../procedure/lock";
-import type { PreCallState } from "./run-polling";
+import type { StateBeforeIngestCall } from "./run-polling";
 
-export const PAIR_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
+export const PAIR_BACKFILL_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
 /**
  * Result of backfilling one pair. `covered`: the data reaches both ends of the window. `exhausted`: the exchange has no
  * more data. Any other outcome leaves the pair incomplete.
  */
-export type PairOutcome = (typeof PAIR_OUTCOMES)[number];
+export type PairBackfillOutcome = (typeof PAIR_BACKFILL_OUTCOMES)[number];
 
 const pairResultSchema = z.object({
   pair: z.string(),
-  outcome: z.enum(PAIR_OUTCOMES),
+  outcome: z.enum(PAIR_BACKFILL_OUTCOMES),
   calls: z.number(),
   /** Number of rows that the app inserted or updated. */
   rows: z.number(),
   note: z.string().optional(),
 });
-export type PairResult = Readonly<z.output<typeof pairResultSchema>>;
+export type PairBackfillResult = Readonly<z.output<typeof pairResultSchema>>;
 
 /** Parameters that must match for a backfill to resume an earlier journal. */
 const scopeSchema = z.object({
@@ -53,11 +53,11 @@ export type JournalEvent = z.output<typeof eventSchema>;
 
 export interface JournalState {
   /** Results of the completed pairs. */
-  readonly done: readonly PairResult[];
+  readonly done: readonly PairBackfillResult[];
   /** Call and row counts so far of the incomplete pairs. */
   readonly begun: ReadonlyMap<string, { readonly calls: number; readonly rows: number }>;
   /** The call that was sent but has no recorded outcome, if any. */
-  readonly open: (PreCallState & { readonly pair: string }) | undefined;
+  readonly open: (StateBeforeIngestCall & { readonly pair: string }) | undefined;
 }
 
 export interface BackfillJournal {
@@ -122,7 +122,7 @@ function openJournalFile(path: string): JsonLinesFile<JournalEvent> {
 
 /** Replays a journal's events to compute the backfill's progress. */
 export function replayJournal(events: readonly JournalEvent[]): JournalState {
-  const done = new Map<string, PairResult>();
+  const done = new Map<string, PairBackfillResult>();
   const begun = new Map<string, { calls: number; rows: number }>();
   let open: JournalState["open"];
   for (const event of events) {

@@ -5,7 +5,7 @@ import { resolvePair, type Feed } from "../../../contracts/markets";
  * Pseudo-feed that the app uses as its ingest lock. While one of its runs is active, another ingest does nothing and
  * returns an empty list.
  */
-export const LOCK_FEED = "__bingx_cycle_lock__";
+export const INGEST_LOCK_FEED = "__bingx_cycle_lock__";
 
 export interface IngestionRun {
   readonly id: string;
@@ -43,7 +43,7 @@ export interface MarketData {
  * Wraps a market data reader so that it resolves a pair's alias to the name that the app's API serves and backfills.
  * The worker also stores a few rows under the alias Gold-USDT, whose gaps no backfill can close.
  */
-export function withResolvedPairs(data: MarketData, pairs: readonly string[]): MarketData {
+export function withPairAliasesResolved(data: MarketData, pairs: readonly string[]): MarketData {
   const resolve = (pair: string): string => resolvePair(pairs, pair) ?? pair;
   return {
     ...data,

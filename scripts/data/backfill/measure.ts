@@ -3,30 +3,30 @@
  * failure.
  */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 import { Unreachable } from "../../systems/http";
 import { silentProgress, type Progress } from "../../command/progress";
 import { worstVerdict } from "../../command/verdict";
 import {
   MAX_CLOCK_AHEAD_MS,
-  assessCandles,
-  assessTimedFeed,
+  assessCandleCoverage,
+  assessFeedCoverage,
   coverageWindow,
   type CoverageSettings,
-  type TimestampReading,
+  type RowTimestampsResult,
 } from "./assess";
 import type { MarketData } from "./market-data";
-import { type CoverageCell, type CoverageReport } from "./report";
+import { type PairFeedCoverage, type CoverageReport } from "./report";
 
 /**
  * After this many consecutive connection failures, the database counts as down and the remaining queries are skipped.
  */
 const MAX_CONSECUTIVE_FAILURES = 3;
 
-export interface MeasureOptions {
+export interface MeasureCoverageOptions {
   /** Name of the environment, for the report. */
   readonly environment: string;
-  readonly side: Side;
+  readonly side: CutoverSide;
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
   readonly progress?: Progress;
@@ -40,18 +40,18 @@ export interface MeasureOptions {
  */
 export async function measureCoverage(
   data: MarketData,
-  { environment, side, pairs, settings, progress = silentProgress, signal }: MeasureOptions,
+  { environment, side, pairs, settings, progress = silentProgress, signal }: MeasureCoverageOptions,
 ): Promise<CoverageReport> {
   const now = await data.now();
   const step = progress.step(
     `coverage of ${pairs.length} pairs in ${FEED_NAMES.length} feeds`,
     pairs.length * FEED_NAMES.length,
   );
-  const cells: CoverageCell[] = [];
+  const cells: PairFeedCoverage[] = [];
   const began = performance.now();
   const elapsed = (): number => performance.now() - began;
   let unreachable = 0;
-  const read = async (query: () => Promise<readonly number[]>): Promise<TimestampReading> => {
+  const read = async (query: () => Promise<readonly number[]>): Promise<RowTimestampsResult> => {
     signal?.throwIfAborted();
     if (unreachable >= MAX_CONSECUTIVE_FAILURES) return { unread: "not queried: Convex stopped responding" };
     try {
@@ -66,18 +66,18 @@ export async function measureCoverage(
       return { unread: `could not be read: ${(error as Error).message}` };
     }
   };
-  const measureCell = async (pair: string, feed: Feed): Promise<CoverageCell> => {
+  const measureCell = async (pair: string, feed: Feed): Promise<PairFeedCoverage> => {
     if (feed !== "candles") {
       const times = await read(() => data.times(feed, pair, coverageWindow(feed, settings, now).from));
-      return assessTimedFeed(pair, feed, times, settings, now);
+      return assessFeedCoverage(pair, feed, times, settings, now);
     }
-    const readings = new Map<string, TimestampReading>();
+    const readings = new Map<string, RowTimestampsResult>();
     for (const interval of settings.intervals)
       readings.set(
         interval,
         await read(() => data.openTimes(pair, interval, coverageWindow(feed, settings, now, interval).from)),
       );
-    return assessCandles(pair, readings, settings, now);
+    return assessCandleCoverage(pair, readings, settings, now);
   };
   try {
     for (const pair of pairs) {

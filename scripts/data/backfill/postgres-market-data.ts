@@ -16,7 +16,7 @@ const epochMsSql = (time: string): string => `round(extract(epoch FROM ${time}) 
  * @param pairs all pairs that will be queried. The app's tables are indexed by pair
  * @param runs reads the ingestion runs, which remain in Convex
  */
-export function postgresMarketData(
+export function createPostgresMarketData(
   { address, query: rawQuery }: SqlDatabase,
   pairs: readonly string[],
   { lockRuns }: Pick<MarketData, "lockRuns">,

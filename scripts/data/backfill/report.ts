@@ -1,6 +1,6 @@
 /** The market data coverage report, which decides whether a backfill succeeded and whether a cutover gate passes. */
 import type { Feed } from "../../../contracts/markets";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 
 /**
  * Result of a coverage check. `inconclusive` means that the data could not be judged: investigate, then check again.
@@ -8,7 +8,7 @@ import type { Side } from "../../systems/sides";
 export type CoverageVerdict = "pass" | "fail" | "inconclusive";
 
 /** A period without rows, between two stored rows or at either end of the window. */
-export interface Gap {
+export interface CoverageGap {
   /** ISO time of the last row before the gap, or the window's start. */
   readonly from: string;
   /** ISO time of the first row after the gap, or the current time. */
@@ -18,7 +18,7 @@ export interface Gap {
 }
 
 /** Statistics about one pair's rows in one table. Candles have one series per interval. */
-export interface Series {
+export interface SeriesCoverage {
   /** Candle interval. Absent for other feeds. */
   readonly interval?: string;
   /** Number of rows in the window. */
@@ -27,7 +27,7 @@ export interface Series {
   readonly oldest: string | undefined;
   readonly newest: string | undefined;
   /** The first MAX_LISTED_GAPS gaps that exceed the allowed length. For candles, every missing candle is a gap. */
-  readonly gaps: readonly Gap[];
+  readonly gaps: readonly CoverageGap[];
   /** Total number of gaps, including unlisted ones. */
   readonly gapCount: number;
   /** Total number of missing candles. Undefined for other feeds. */
@@ -36,7 +36,7 @@ export interface Series {
   readonly longestSilenceMs: number;
 }
 
-export interface CoverageCell {
+export interface PairFeedCoverage {
   readonly pair: string;
   readonly feed: Feed;
   readonly table: string;
@@ -46,13 +46,13 @@ export interface CoverageCell {
   /** ISO time at which the window begins; it ends at the report's `at`. */
   readonly since: string;
   /** One series per candle interval, or a single one for other feeds. Unreadable series are omitted. */
-  readonly series: readonly Series[];
+  readonly series: readonly SeriesCoverage[];
 }
 
 export interface CoverageReport {
   readonly version: 1;
   readonly environment: string;
-  readonly side: Side;
+  readonly side: CutoverSide;
   /** Address of the data store that was checked. */
   readonly convex: string;
   /** ISO time of the check, by the database host's clock. */
@@ -60,5 +60,5 @@ export interface CoverageReport {
   readonly verdict: CoverageVerdict;
   readonly pairs: readonly string[];
   /** One result per pair and feed, ordered by `pairs` and then by FEED_NAMES. */
-  readonly cells: readonly CoverageCell[];
+  readonly cells: readonly PairFeedCoverage[];
 }

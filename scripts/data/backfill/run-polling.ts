@@ -37,7 +37,7 @@ export type IngestOutcome =
   | { readonly outcome: "never-began" };
 
 /** State recorded just before an ingest call, used to identify the run that the call starts. */
-export interface PreCallState {
+export interface StateBeforeIngestCall {
   /** Time just before the call, in epoch milliseconds by Convex's clock. */
   readonly at: number;
   /** Ids of the ingestion runs that existed before the call. */
@@ -50,7 +50,7 @@ export interface PreCallState {
  */
 export function findRunStartedByCall(
   runs: readonly IngestionRun[],
-  { at, known }: PreCallState,
+  { at, known }: StateBeforeIngestCall,
 ): IngestionRun | undefined {
   return runs
     .filter(
@@ -60,9 +60,9 @@ export function findRunStartedByCall(
 }
 
 /** Waits until the ingestion run that a call started has ended, and returns its outcome. */
-export async function waitForCallOutcome(
+export async function waitForIngestOutcome(
   data: MarketData,
-  call: PreCallState,
+  call: StateBeforeIngestCall,
   { runTimeout, wait, clock, say }: PollingOptions,
 ): Promise<IngestOutcome> {
   const began = clock();
@@ -84,7 +84,7 @@ export async function waitForCallOutcome(
  * @param now returns the database's time. It must not block: the lock may be free for only a few seconds
  * @returns the recent runs once the lock is free, or undefined if another run has already taken it
  */
-export async function waitForLock(
+export async function waitForIngestLock(
   data: MarketData,
   now: () => number,
   { runTimeout, wait, clock, say }: PollingOptions,

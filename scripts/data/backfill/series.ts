@@ -1,11 +1,11 @@
 /** Pure functions that find gaps in row timestamps, given in epoch milliseconds. */
 import { DAY_MS, intervalMs } from "./interval";
-import type { Gap, Series } from "./report";
+import type { CoverageGap, SeriesCoverage } from "./report";
 
 /** Maximum number of gaps listed per series, to keep the report readable. */
-export const MAX_GAPS = 20;
+export const MAX_LISTED_GAPS = 20;
 
-export interface Window {
+export interface CoverageTimeWindow {
   /** Start of the window, in epoch milliseconds. */
   readonly from: number;
   readonly now: number;
@@ -22,19 +22,19 @@ const sortUnique = (times: readonly number[]): number[] => [...new Set(times)].s
 export function analyzeCandleSeries(
   interval: string,
   opens: readonly number[],
-  { from, now }: Window,
+  { from, now }: CoverageTimeWindow,
   lateMs: number,
-): Series & { readonly missing: number } {
+): SeriesCoverage & { readonly missing: number } {
   const step = intervalMs(interval);
   const times = sortUnique(opens.filter((open) => open >= from));
-  const gaps: Gap[] = [];
+  const gaps: CoverageGap[] = [];
   let [gapCount, missing, longest] = [0, 0, 0];
   const recordGap = (a: number, b: number, count: number): void => {
     longest = Math.max(longest, b - a);
     if (count <= 0) return;
     gapCount += 1;
     missing += count;
-    if (gaps.length < MAX_GAPS) gaps.push({ from: toIsoTime(a), to: toIsoTime(b), missing: count });
+    if (gaps.length < MAX_LISTED_GAPS) gaps.push({ from: toIsoTime(a), to: toIsoTime(b), missing: count });
   };
   // At the window's start, count only whole intervals: the candle that was open then started before the window.
   for (const [index, open] of times.entries())
@@ -59,17 +59,21 @@ export function analyzeCandleSeries(
 }
 
 /** Finds every period longer than `maxSilenceMs` without a row, for a feed that has no fixed interval. */
-export function analyzeTimeSeries(times: readonly number[], { from, now }: Window, maxSilenceMs: number): Series {
+export function analyzeTimeSeries(
+  times: readonly number[],
+  { from, now }: CoverageTimeWindow,
+  maxSilenceMs: number,
+): SeriesCoverage {
   const inWindow = times.filter((time) => time >= from);
   const moments = sortUnique(inWindow);
-  const gaps: Gap[] = [];
+  const gaps: CoverageGap[] = [];
   let [gapCount, longest] = [0, 0];
   for (const [index, end] of [...moments, Math.max(now, moments.at(-1) ?? now)].entries()) {
     const begin = index === 0 ? from : moments[index - 1];
     longest = Math.max(longest, end - begin);
     if (end - begin <= maxSilenceMs) continue;
     gapCount += 1;
-    if (gaps.length < MAX_GAPS) gaps.push({ from: toIsoTime(begin), to: toIsoTime(end) });
+    if (gaps.length < MAX_LISTED_GAPS) gaps.push({ from: toIsoTime(begin), to: toIsoTime(end) });
   }
   return {
     rows: inWindow.length,

@@ -2,7 +2,7 @@
 import type { Environment } from "../../../environments/schema";
 import { FEED_NAMES } from "../../../contracts/markets";
 import { pluralize, formatColumns } from "../../command/format";
-import { type CoverageCell, type CoverageReport, type CoverageVerdict } from "./report";
+import { type PairFeedCoverage, type CoverageReport, type CoverageVerdict } from "./report";
 import { formatTimeSpan } from "./series";
 
 const VERDICT_LABELS: Readonly<Record<CoverageVerdict, string>> = {
@@ -15,7 +15,8 @@ const VERDICT_LABELS: Readonly<Record<CoverageVerdict, string>> = {
  * Describes the market data store for messages.
  * @param address Convex's URL, or a description of another store
  */
-export const describeStore = (address: string): string => (/^https?:/.test(address) ? `Convex at ${address}` : address);
+export const describeMarketDataStore = (address: string): string =>
+  /^https?:/.test(address) ? `Convex at ${address}` : address;
 
 /**
  * Formats the report as a table with one row per pair and feed. Candle intervals are summed; the reasons below the
@@ -28,7 +29,7 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
   const notPassed = cells.filter(({ verdict }) => verdict !== "pass");
   const count = (verdict: CoverageVerdict): number => cells.filter((cell) => cell.verdict === verdict).length;
   return [
-    `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ${report.at}, by ${report.side}'s ${describeStore(report.convex)}`,
+    `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ${report.at}, by ${report.side}'s ${describeMarketDataStore(report.convex)}`,
     `Counted: candles (${settings.intervals.join(", ")}) and funding rates of the last ${formatTimeSpan(settings.history.milliseconds)}, the others of the last ${formatTimeSpan(settings.live.milliseconds)}.`,
     "",
     ...formatColumns([header, ...rows], (column) => header[column] === "rows"),
@@ -43,9 +44,9 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
   ].join("\n");
 }
 
-function formatCellStatistics({ series }: CoverageCell): string[] {
+function formatCellStatistics({ series }: PairFeedCoverage): string[] {
   if (series.length === 0) return ["-", "-", "-", "-", "-"];
-  const sum = (of: (one: CoverageCell["series"][number]) => number): number =>
+  const sum = (of: (one: PairFeedCoverage["series"][number]) => number): number =>
     series.reduce((total, one) => total + of(one), 0);
   const times = (of: "oldest" | "newest"): string[] => series.flatMap((one) => one[of] ?? []).sort();
   const missing = series.some((one) => one.missing !== undefined) ? sum((one) => one.missing ?? 0) : undefined;

@@ -6,18 +6,18 @@ import type { ConvexDocument } from "../../systems/convex/values";
 export const ARTIFACT_TABLES = ["model_artifacts", "agent_versions"] as const;
 
 /** Hash and size of a file that was downloaded from Convex's storage. */
-export interface FetchedFile {
+export interface DownloadedFileDigest {
   /** Base64-encoded SHA-256 of the content. */
   readonly sha256: string;
   /** Size in bytes. */
   readonly size: number;
 }
 
-export interface ArtifactFiles {
+export interface StoredFileLookup {
   /** Looks up a file by its `_id` in _storage. */
-  byId(id: string): FetchedFile | undefined;
+  byId(id: string): DownloadedFileDigest | undefined;
   /** Looks up a file by the UUID in its storage URL. */
-  byInternalId(internalId: string): FetchedFile | undefined;
+  byInternalId(internalId: string): DownloadedFileDigest | undefined;
 }
 
 /**
@@ -32,7 +32,7 @@ export type ArtifactVerdict =
  * (artifact_base64), in Convex's storage (convex://storage/<id>, or the file's URL), or outside Convex, where they
  * cannot be checked.
  */
-export function checkArtifact(row: ConvexDocument, files: ArtifactFiles): ArtifactVerdict {
+export function verifyModelArtifact(row: ConvexDocument, files: StoredFileLookup): ArtifactVerdict {
   const uri = nonEmptyString(row.artifact_uri);
   const inline = nonEmptyString(row.artifact_base64);
   if (uri === undefined && inline === undefined) return { verdict: "none" };
@@ -69,7 +69,7 @@ export function checkArtifact(row: ConvexDocument, files: ArtifactFiles): Artifa
 }
 
 function verifyChecksumAndSize(
-  file: FetchedFile,
+  file: DownloadedFileDigest,
   checksum: string | undefined,
   size: number | undefined,
   where: string,

@@ -2,25 +2,25 @@
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT } from "../../command/exit-codes";
-import { withClaim, yesOption } from "../../procedure/open-claims";
+import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
-import { SIDES, type Side } from "../../systems/sides";
+import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { validateSnapshot } from "../snapshot/validate";
 import { secretStoreName } from "../../systems/secret-store";
-import { adminKeyStore, type AdminKeyStore } from "../../systems/convex/admin-key-store";
-import { compareFileWithSide } from "./file-comparison";
+import { openAdminKeyStore, type AdminKeyStore } from "../../systems/convex/admin-key-store";
+import { compareSnapshotWithConvex } from "./file-comparison";
 import { ConvexFailure } from "../../systems/convex/api";
-import { convexAccess } from "../../systems/convex/access";
+import { createConvexAccess } from "../../systems/convex/access";
 import { explainConvexError } from "./error-hints";
 import { exportSnapshot } from "./export";
-import { importSnapshotWithCli, importSnapshot, type TargetContents } from "../../systems/convex/import";
-import { CLOSED_SUMMARY, closeRunningRuns, type ClosedRuns } from "./runs";
+import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
+import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
 import { dataFolder, createConvexClients, type ConvexDependencies } from "./sides";
-import { formatComparison, formatTargetContents, formatSnapshotProblems, formatSnapshotSummary } from "./text";
+import { formatComparison, formatImportTargetContents, formatSnapshotProblems, formatSnapshotSummary } from "./text";
 
 export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
   /** Opens the store of Convex's admin key. @default the environment's secret store */
@@ -28,19 +28,19 @@ export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDepende
 }
 
 interface ExportFlags {
-  readonly from: Side;
+  readonly from: CutoverSide;
   readonly out?: string;
   readonly withoutFiles: boolean;
 }
 
 interface AdminKeyFlags {
-  readonly side: Side;
+  readonly side: CutoverSide;
   readonly store: boolean;
   readonly show: boolean;
 }
 
 interface ImportFlags {
-  readonly to: Side;
+  readonly to: CutoverSide;
   readonly replaceEverything: boolean;
   readonly withoutFiles: boolean;
   readonly acceptMixedNumbers: boolean;
@@ -50,14 +50,14 @@ interface ImportFlags {
 }
 
 export function convexCommands(environment: () => Environment, io: ConvexCommandDependencies = {}): Command[] {
-  const { keys = adminKeyStore, access: open = convexAccess } = io;
-  const run = createActionFactory(environment, io, {
+  const { keys = openAdminKeyStore, access: open = createConvexAccess } = io;
+  const run = createCommandActionFactory(environment, io, {
     explain: explainConvexError,
     interrupt: { result: "Interrupted. Run the same command again: it resumes where that is possible." },
   });
   const convexOf = ({ signal, say }: CommandContext): ConvexDependencies => ({ signal, say, access: io.access });
   const side = (flags: string, description: string): Option =>
-    new Option(flags, description).choices(SIDES).makeOptionMandatory();
+    new Option(flags, description).choices(CUTOVER_SIDES).makeOptionMandatory();
 
   const exportCommand = new Command("export")
     .description("export Convex and its stored files to a snapshot, and validate it")
@@ -110,7 +110,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       false,
     )
     .option("--by-cli", "upload with the convex CLI, which cannot resume an interrupted upload", false)
-    .addOption(yesOption())
+    .addOption(continueWithoutClaimOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
@@ -135,11 +135,11 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         }
         const { instance, cli } = await createConvexClients(connection, to, convexOf(task));
         await instance.version();
-        const mayReplace = (contents: TargetContents): void => {
+        const mayReplace = (contents: ImportTargetContents): void => {
           if (!options.replaceEverything && (contents.tables.length > 0 || contents.hasFiles))
             throw new UserError(
               `Convex of ${to} at ${instance.access.address} is not empty, and an import replaces everything. ` +
-                `It has ${formatTargetContents(contents)}. ` +
+                `It has ${formatImportTargetContents(contents)}. ` +
                 `Nothing was changed.\nFix: add --replace-everything to discard this data; to keep a copy first: ` +
                 `gvfx data export --from ${to}`,
             );
@@ -149,9 +149,9 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
           imported: options.byCli
             ? await importSnapshotWithCli(instance, cli, file, { mayReplace, progress })
             : await importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, log: say }),
-          runs: options.leaveRuns ? undefined : await closeRunningRuns(instance),
+          runs: options.leaveRuns ? undefined : await closeRunningIngestionRuns(instance),
         }));
-        const against = await compareFileWithSide(connection, report, to, { ...convexOf(task), progress });
+        const against = await compareSnapshotWithConvex(connection, report, to, { ...convexOf(task), progress });
         printResult(
           { environment: env.name, side: to, imported: true, ...(imported ? { import: imported } : {}), runs, against },
           () => [formatComparison(against, to), ...(runs ? [formatClosedRuns(runs)] : [])].join("\n"),
@@ -163,13 +163,13 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
   const closeRuns = new Command("close-runs")
     .description("mark running ingestion runs as failed; stop the worker first, or its run fails too")
     .addOption(side("--on <side>", "which side's Convex"))
-    .addOption(yesOption())
+    .addOption(continueWithoutClaimOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", `${CREDENTIALS_HELP}\n\nExit status: 0 all closed, 1 some could not be closed, 2 error.`)
     .action(
-      run(async (task, { on, yes }: { readonly on: Side; readonly yes: boolean }) => {
+      run(async (task, { on, yes }: { readonly on: CutoverSide; readonly yes: boolean }) => {
         const { instance } = await createConvexClients(task.connection, on, convexOf(task));
-        const runs = await withClaim({ ...task, yes }, "import", () => closeRunningRuns(instance));
+        const runs = await withClaim({ ...task, yes }, "import", () => closeRunningIngestionRuns(instance));
         task.printResult({ environment: task.env.name, side: on, ...runs }, () => formatClosedRuns(runs));
         return runs.withoutId.length > 0 ? EXIT.failed : EXIT.ok;
       }),
@@ -179,7 +179,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     .description("derive the Convex admin key from the instance secret, check it, and optionally store it")
     .addOption(
       new Option("--side <side>", "which side's Convex; legacy's key is read from its host and never stored")
-        .choices(SIDES)
+        .choices(CUTOVER_SIDES)
         .default("nomad"),
     )
     .option("--store", "write it to the secret store, so its readers need no access to the instance secret", false)
@@ -230,13 +230,13 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
   return [exportCommand, importCommand, closeRuns, adminKey];
 }
 
-function formatClosedRuns({ closed, withoutId }: ClosedRuns): string {
+function formatClosedRuns({ closed, withoutId }: ClosedIngestionRuns): string {
   const left =
     withoutId.length > 0
       ? `\n${withoutId.length} runs stay open, because they have no id that the app can close them by: ${withoutId.slice(0, 5).join(", ")}`
       : "";
   if (closed === 0 && left === "") return "No ingestion run had to be closed.";
-  return `Ingestion runs closed: ${closed}. They were still marked as running ("${CLOSED_SUMMARY}").${left}`;
+  return `Ingestion runs closed: ${closed}. They were still marked as running ("${CLOSED_RUN_ERROR_SUMMARY}").${left}`;
 }
 
 const CREDENTIALS_HELP = `

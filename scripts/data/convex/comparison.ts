@@ -3,14 +3,14 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { silentProgress, type Progress } from "../../command/progress";
 import { diffSnapshots } from "../snapshot/diff";
-import type { Problem, Snapshot, SnapshotReport, TableDiff } from "../snapshot/types";
-import { ARTIFACT_TABLES, checkArtifact } from "./artifacts";
+import type { SnapshotProblem, Snapshot, SnapshotReport, TableDiff } from "../snapshot/types";
+import { ARTIFACT_TABLES, verifyModelArtifact } from "./artifacts";
 import type { ConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "./export";
 import type { ConvexInstance } from "../../systems/convex/instance";
-import { isClosedRun, RUNS_TABLE } from "./runs";
+import { isRunClosedByImport, INGESTION_RUNS_TABLE } from "./runs";
 import { checkStoredFiles } from "./stored-files";
-import { differingFields, parseExportedDocument, type ConvexDocument } from "../../systems/convex/values";
+import { listDifferingFields, parseExportedDocument, type ConvexDocument } from "../../systems/convex/values";
 
 /** Number of oldest, and of newest, documents compared per table. One page is cheap for the backend. */
 const DEFAULT_SAMPLE_SIZE = 100;
@@ -53,7 +53,7 @@ export interface ComparisonReport {
    */
   readonly closedRuns: number;
   /** Empty when every check passed. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly SnapshotProblem[];
 }
 
 /**
@@ -70,7 +70,7 @@ export async function compareWithInstance(
 ): Promise<ComparisonReport> {
   const { criticalTables = [], samples = DEFAULT_SAMPLE_SIZE, progress = silentProgress, signal } = options;
   const { side } = instance.access;
-  const problems: Problem[] = [];
+  const problems: SnapshotProblem[] = [];
 
   const counting = progress.step(`count the tables of ${side}`);
   const counts = await instance.counts();
@@ -112,7 +112,7 @@ export async function compareWithInstance(
     const step = progress.step(`check the artefacts of ${table}`, counts.get(table));
     for await (const row of instance.documents(table)) {
       const place = `${table} ${String(row._id)}`;
-      const seen = checkArtifact(row, files);
+      const seen = verifyModelArtifact(row, files);
       if (seen.verdict === "whole") artifacts.whole++;
       else if (seen.verdict === "uncheckable") artifacts.uncheckable.push({ place, why: seen.why });
       else if (seen.verdict === "damaged")
@@ -135,7 +135,7 @@ function countMismatchProblem(
   inInstance: number | undefined,
   side: string,
   critical: boolean,
-): Problem {
+): SnapshotProblem {
   const fix =
     inSnapshot > (inInstance ?? 0)
       ? "documents are missing: import the snapshot again"
@@ -170,18 +170,18 @@ async function compareSample(
   sample: ReadonlyMap<string, ConvexDocument>,
   snapshot: Snapshot,
   side: string,
-): Promise<{ readonly problems: Problem[]; readonly closedRuns: number }> {
+): Promise<{ readonly problems: SnapshotProblem[]; readonly closedRuns: number }> {
   const left = new Set(sample.keys());
-  const problems: Problem[] = [];
+  const problems: SnapshotProblem[] = [];
   let [closedRuns, unlisted] = [0, 0];
-  const report = (problem: Problem): void =>
+  const report = (problem: SnapshotProblem): void =>
     void (problems.length < MAX_LISTED_PROBLEMS ? problems.push(problem) : unlisted++);
   if (left.size > 0 && snapshot.tables().includes(table)) {
     for await (const { id, line } of snapshot.documents(table)) {
       if (!left.delete(id)) continue;
       const [before, now] = [parseExportedDocument(line.toString("utf8")), sample.get(id)!];
-      const fields = differingFields(before, now);
-      if (fields.length > 0 && table === RUNS_TABLE && isClosedRun(before, now)) closedRuns++;
+      const fields = listDifferingFields(before, now);
+      if (fields.length > 0 && table === INGESTION_RUNS_TABLE && isRunClosedByImport(before, now)) closedRuns++;
       else if (fields.length > 0)
         report({
           place: `${table} ${id}`,

@@ -1,19 +1,19 @@
 /** Checks that Convex has every behaviour that the platform relies on. Needs a dedicated, empty instance. */
 import { join } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import { writeDataset } from "../dataset/write";
 import { diffSnapshots } from "../snapshot/diff";
 import { openSnapshot } from "../snapshot/open";
-import type { Problem, SnapshotReport } from "../snapshot/types";
+import type { SnapshotProblem, SnapshotReport } from "../snapshot/types";
 import { validateSnapshot } from "../snapshot/validate";
 import { computeAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
 import { compareWithInstance } from "./comparison";
 import { ConvexFailure } from "../../systems/convex/api";
-import { convexCli } from "../../systems/convex/cli";
+import { createConvexCli } from "../../systems/convex/cli";
 import type { ConvexAccess } from "../../systems/convex/access";
 import { exportSnapshot } from "./export";
-import { importSnapshotWithCli, importSnapshot, readTargetContents } from "../../systems/convex/import";
+import { importSnapshotWithCli, importSnapshot, readImportTargetContents } from "../../systems/convex/import";
 import { ConvexInstance } from "../../systems/convex/instance";
 
 /** Test data set. It contains every Convex value type, and is large enough for a three-part upload. */
@@ -27,7 +27,7 @@ export interface ConformanceOptions {
   readonly functions: string;
   /** INSTANCE_SECRET. If given, an admin key derived from it is checked too. */
   readonly secret?: string;
-  readonly variables: Variables;
+  readonly variables: ProcessEnvVariables;
   readonly signal?: AbortSignal;
 }
 
@@ -46,10 +46,10 @@ export async function* runConformanceChecks(
   { folder, functions, secret, variables, signal }: ConformanceOptions,
 ): AsyncGenerator<ConformanceResult> {
   const instance = new ConvexInstance(access, { signal });
-  const cli = convexCli(access, { variables, signal });
+  const cli = createConvexCli(access, { variables, signal });
   const file = (name: string): string => join(folder, name);
 
-  const { tables, hasFiles } = await readTargetContents(instance);
+  const { tables, hasFiles } = await readImportTargetContents(instance);
   if (tables.length > 0 || hasFiles)
     throw new ProblemError(
       "has-data",
@@ -138,7 +138,7 @@ async function describeSnapshotDiff(one: string, other: string): Promise<string 
         .join("; ");
 }
 
-const summarizeProblems = (problems: readonly Problem[]): string | undefined =>
+const summarizeProblems = (problems: readonly SnapshotProblem[]): string | undefined =>
   problems.length === 0
     ? undefined
     : problems

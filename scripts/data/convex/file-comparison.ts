@@ -1,6 +1,6 @@
 /** Implements `--against SIDE` for validate and diff, which compares a snapshot file with a running Convex. */
 import type { Connection } from "../../systems/connection";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 import type { Progress } from "../../command/progress";
 import { openSnapshot } from "../snapshot/open";
 import type { SnapshotReport, TableDiff } from "../snapshot/types";
@@ -8,10 +8,10 @@ import { diffWithInstance, compareWithInstance, type ComparisonReport } from "./
 import { dataFolder, createConvexClients, type ConvexDependencies } from "./sides";
 
 /** Compares an already validated snapshot with a running Convex. @throws if either cannot be read */
-export async function compareFileWithSide(
+export async function compareSnapshotWithConvex(
   connection: Connection,
   report: SnapshotReport,
-  side: Side,
+  side: CutoverSide,
   io: ConvexDependencies & { readonly progress?: Progress },
 ): Promise<ComparisonReport> {
   const { instance } = await createConvexClients(connection, side, io);
@@ -32,10 +32,10 @@ export async function compareFileWithSide(
  * Diffs a snapshot file with a running Convex. Documents that only Convex has count as "added".
  * @throws if either cannot be read
  */
-export async function diffFileWithSide(
+export async function diffSnapshotWithConvex(
   connection: Connection,
   path: string,
-  side: Side,
+  side: CutoverSide,
   io: ConvexDependencies & { readonly progress?: Progress },
 ): Promise<readonly TableDiff[]> {
   const { instance, cli } = await createConvexClients(connection, side, io);

@@ -5,11 +5,11 @@
  */
 import type { Value } from "convex/values";
 import type { ConvexInstance } from "../../systems/convex/instance";
-import { differingFields, type ConvexDocument } from "../../systems/convex/values";
+import { listDifferingFields, type ConvexDocument } from "../../systems/convex/values";
 
-export const RUNS_TABLE = "ingestion_runs";
+export const INGESTION_RUNS_TABLE = "ingestion_runs";
 /** The error_summary written to each run that the import closes. */
-export const CLOSED_SUMMARY = "closed by data import";
+export const CLOSED_RUN_ERROR_SUMMARY = "closed by data import";
 /**
  * Status given to an ingestion run that an import closes. With "failed", the app would stop querying the exchange for
  * five minutes.
@@ -26,7 +26,7 @@ const CLOSED_FIELDS: ReadonlySet<string> = new Set([
 /** Fields that ingestion_runs:complete sets to null unless they are passed. */
 const OPTIONAL_RUN_FIELDS = ["coverage_pct", "missing_fields_count", "parse_confidence"] as const;
 
-export interface ClosedRuns {
+export interface ClosedIngestionRuns {
   readonly closed: number;
   /** The `_id`s of runs that could not be closed, because they lack the `id` field by which the app finds a run. */
   readonly withoutId: readonly string[];
@@ -36,10 +36,10 @@ export interface ClosedRuns {
  * Marks every running ingestion run as abandoned.
  * @throws ConvexFailure "no-function" if there are runs to close and the app's functions are not deployed
  */
-export async function closeRunningRuns(instance: ConvexInstance): Promise<ClosedRuns> {
+export async function closeRunningIngestionRuns(instance: ConvexInstance): Promise<ClosedIngestionRuns> {
   const running: ConvexDocument[] = [];
-  if (!(await instance.tables()).includes(RUNS_TABLE)) return { closed: 0, withoutId: [] };
-  for await (const row of instance.documents(RUNS_TABLE, "desc"))
+  if (!(await instance.tables()).includes(INGESTION_RUNS_TABLE)) return { closed: 0, withoutId: [] };
+  for await (const row of instance.documents(INGESTION_RUNS_TABLE, "desc"))
     if (row.status === "running" && (row.finished_at ?? null) === null) running.push(row);
   const withoutId = running.filter(({ id }) => typeof id !== "string").map(({ _id }) => String(_id));
   let closed = 0;
@@ -51,7 +51,7 @@ export async function closeRunningRuns(instance: ConvexInstance): Promise<Closed
       new_count: Number(row.new_count ?? 0),
       updated_count: Number(row.updated_count ?? 0),
       error_count: Number(row.error_count ?? 0),
-      error_summary: CLOSED_SUMMARY,
+      error_summary: CLOSED_RUN_ERROR_SUMMARY,
       ...Object.fromEntries(
         OPTIONAL_RUN_FIELDS.flatMap((name): [string, Value][] =>
           typeof row[name] === "number" ? [[name, row[name]]] : [],
@@ -64,13 +64,13 @@ export async function closeRunningRuns(instance: ConvexInstance): Promise<Closed
 }
 
 /** Returns whether a run differs from its version in the snapshot only by having been closed after the import. */
-export function isClosedRun(before: ConvexDocument, now: ConvexDocument): boolean {
+export function isRunClosedByImport(before: ConvexDocument, now: ConvexDocument): boolean {
   return (
     before.status === "running" &&
     // Earlier releases closed runs with the status "failed".
     [ABANDONED_STATUS, "failed"].includes(String(now.status)) &&
-    now.error_summary === CLOSED_SUMMARY &&
-    differingFields(before, now).every(
+    now.error_summary === CLOSED_RUN_ERROR_SUMMARY &&
+    listDifferingFields(before, now).every(
       (field) =>
         CLOSED_FIELDS.has(field) ||
         ((OPTIONAL_RUN_FIELDS as readonly string[]).includes(field) &&

@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
-import type { Side } from "../../systems/sides";
-import { convexAccess, type ConvexAccess } from "../../systems/convex/access";
-import { convexCli, type ConvexCli } from "../../systems/convex/cli";
+import type { CutoverSide } from "../../systems/sides";
+import { createConvexAccess, type ConvexAccess } from "../../systems/convex/access";
+import { createConvexCli, type ConvexCli } from "../../systems/convex/cli";
 import { ConvexInstance } from "../../systems/convex/instance";
 
 /**
@@ -20,7 +20,7 @@ export interface ConvexDependencies {
   /** Receives each line that the Convex CLI prints. */
   readonly say?: (line: string) => void;
   /** Resolves a side's Convex address and credentials. @default read from the environment */
-  readonly access?: (connection: Connection, side: Side) => ConvexAccess | Promise<ConvexAccess>;
+  readonly access?: (connection: Connection, side: CutoverSide) => ConvexAccess | Promise<ConvexAccess>;
 }
 
 export interface ConvexClients {
@@ -34,12 +34,12 @@ export interface ConvexClients {
  */
 export async function createConvexClients(
   connection: Connection,
-  side: Side,
-  { signal, say, access = convexAccess }: ConvexDependencies,
+  side: CutoverSide,
+  { signal, say, access = createConvexAccess }: ConvexDependencies,
 ): Promise<ConvexClients> {
   const opened = await access(connection, side);
   return {
     instance: new ConvexInstance(opened, { signal }),
-    cli: convexCli(opened, { variables: connection.variables, signal, onLine: say }),
+    cli: createConvexCli(opened, { variables: connection.variables, signal, onLine: say }),
   };
 }

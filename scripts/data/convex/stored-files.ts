@@ -3,10 +3,10 @@
  * hashes each one.
  */
 import { silentProgress, type Progress } from "../../command/progress";
-import type { Problem, Snapshot } from "../snapshot/types";
-import type { ArtifactFiles, FetchedFile } from "./artifacts";
+import type { SnapshotProblem, Snapshot } from "../snapshot/types";
+import type { StoredFileLookup, DownloadedFileDigest } from "./artifacts";
 import { ConvexFailure } from "../../systems/convex/api";
-import { storagePath, type ConvexInstance, type StoredFile } from "../../systems/convex/instance";
+import { storedFileUrlPath, type ConvexInstance, type StoredFile } from "../../systems/convex/instance";
 import { parseExportedDocument } from "../../systems/convex/values";
 
 /**
@@ -25,14 +25,14 @@ interface SnapshotRow {
   readonly internalId: string | undefined;
 }
 
-export interface StoredFilesResult extends ArtifactFiles {
+export interface StoredFilesResult extends StoredFileLookup {
   readonly inSnapshot: number;
   readonly inInstance: number;
   /** Number of files that were downloaded with the expected hash and size. */
   readonly whole: number;
   /** Total size of the intact files, in bytes. */
   readonly bytes: number;
-  readonly problems: readonly Problem[];
+  readonly problems: readonly SnapshotProblem[];
 }
 
 /**
@@ -72,7 +72,7 @@ export async function checkStoredFiles(
     `fetch and hash the stored files of ${side}`,
     [...present.values()].reduce((sum, { size }) => sum + size, 0),
   );
-  const fetched = new Map<string, FetchedFile>();
+  const fetched = new Map<string, DownloadedFileDigest>();
   const internalIds = new Map<string, string>();
   let [whole, bytes] = [0, 0];
   const queue = [...present.values()];
@@ -86,7 +86,7 @@ export async function checkStoredFiles(
         findings.add(
           "lost",
           file.id,
-          `its row is there, and its bytes cannot be fetched from ${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storagePath(internalId)} answers 404)`}`,
+          `its row is there, and its bytes cannot be fetched from ${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404)`}`,
         );
         continue;
       }
@@ -165,7 +165,7 @@ const FIXES = {
 } as const;
 
 class FileProblemCollector {
-  private readonly found = new Map<keyof typeof FIXES, { listed: Problem[]; more: number }>();
+  private readonly found = new Map<keyof typeof FIXES, { listed: SnapshotProblem[]; more: number }>();
 
   add(kind: keyof typeof FIXES, id: string, what: string): void {
     const { listed, more } = this.found.get(kind) ?? { listed: [], more: 0 };
@@ -176,7 +176,7 @@ class FileProblemCollector {
     });
   }
 
-  problems(): Problem[] {
+  problems(): SnapshotProblem[] {
     return [...this.found.values()].flatMap(({ listed, more }) =>
       listed.map((problem, i) => (i === listed.length - 1 && more > 0 ? { ...problem, more } : problem)),
     );

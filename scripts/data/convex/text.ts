@@ -1,15 +1,15 @@
 /** Formats the output of the Convex data commands. */
-import type { Problem, SnapshotReport } from "../snapshot/types";
+import type { SnapshotProblem, SnapshotReport } from "../snapshot/types";
 import { formatCount, formatColumns } from "../../command/format";
 import type { ComparisonReport } from "./comparison";
-import type { TargetContents } from "../../systems/convex/import";
+import type { ImportTargetContents } from "../../systems/convex/import";
 
 /** Formats rows as a table, with the first column left-aligned and the others right-aligned. */
 export function formatCountTable(rows: readonly (readonly string[])[]): string {
   return formatColumns(rows, (column) => column > 0).join("\n");
 }
 
-export function formatSnapshotProblems(problems: readonly Problem[]): string {
+export function formatSnapshotProblems(problems: readonly SnapshotProblem[]): string {
   return problems
     .flatMap(({ place, what, fix, more }, index) => [
       `  ${place}: ${what}`,
@@ -32,7 +32,7 @@ export function formatSnapshotSummary({ path, bytes, sha256, tables, files }: Sn
   ].join("\n");
 }
 
-export function formatTargetContents({ tables, hasFiles }: TargetContents): string {
+export function formatImportTargetContents({ tables, hasFiles }: ImportTargetContents): string {
   const named = tables.map(({ name, documents }) => `${name} (${formatCount(documents)})`);
   return (
     [

@@ -1,21 +1,28 @@
 /** Serializes Convex values exactly as `convex export` writes them in a snapshot. */
 
 /** A Convex value. `number` represents float64, and `bigint` represents int64. */
-export type Value =
-  null | boolean | number | bigint | string | Uint8Array | readonly Value[] | { readonly [field: string]: Value };
+export type DatasetValue =
+  | null
+  | boolean
+  | number
+  | bigint
+  | string
+  | Uint8Array
+  | readonly DatasetValue[]
+  | { readonly [field: string]: DatasetValue };
 
-export function serializeValue(value: Value): string {
+export function serializeValue(value: DatasetValue): string {
   if (value === null || typeof value === "boolean") return String(value);
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number") return serializeFloat(value);
   if (typeof value === "string") return JSON.stringify(value);
   if (value instanceof Uint8Array) return `{"$bytes":"${Buffer.from(value).toString("base64")}"}`;
-  if (Array.isArray(value)) return `[${(value as readonly Value[]).map(serializeValue).join(",")}]`;
-  return serializeFields(value as { readonly [field: string]: Value });
+  if (Array.isArray(value)) return `[${(value as readonly DatasetValue[]).map(serializeValue).join(",")}]`;
+  return serializeFields(value as { readonly [field: string]: DatasetValue });
 }
 
 /** Serializes an object with its fields sorted by name, as Convex stores them. */
-export function serializeFields(fields: { readonly [field: string]: Value }): string {
+export function serializeFields(fields: { readonly [field: string]: DatasetValue }): string {
   const names = Object.keys(fields).sort();
   let text = "{";
   for (const name of names)

@@ -1,5 +1,5 @@
 /** The tables of a generated data set. Together they contain every Convex value type. */
-import { serializeFields, serializeFloat, type Value } from "./notation";
+import { serializeFields, serializeFloat, type DatasetValue } from "./notation";
 import { Random, randomId } from "./random";
 
 export interface DatasetTable {
@@ -71,7 +71,7 @@ function generateBytes(random: Random, length: number): Uint8Array {
  * Returns a document with one field of each value type. The values rotate with `index`, so that every sample value
  * occurs.
  */
-function generateAllValueTypes(random: Random, index: number): Record<string, Value> {
+function generateAllValueTypes(random: Random, index: number): Record<string, DatasetValue> {
   return {
     nothing: null,
     yes: index % 2 === 0,
@@ -96,7 +96,7 @@ function generateAllValueTypes(random: Random, index: number): Record<string, Va
   };
 }
 
-function generateNestedValue(random: Random, index: number, depth: number): Value {
+function generateNestedValue(random: Random, index: number, depth: number): DatasetValue {
   if (depth === 0)
     return index % 2 === 0
       ? { leaf: BigInt(index), weight: index / 8 }
@@ -114,7 +114,7 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
     minDocuments: 60,
     document: (random, index, { id, creationTime }) =>
       addSystemFields(
-        serializeFields(generateAllValueTypes(random, index) as { readonly [field: string]: Value }),
+        serializeFields(generateAllValueTypes(random, index) as { readonly [field: string]: DatasetValue }),
         id,
         creationTime,
       ),

@@ -1,11 +1,17 @@
 /** Tells the operator what state a restore left, and which command to run next. */
 import { LEGACY_WRITERS_WARNING } from "./plan";
-import { APP_JOBS, discardCommand, inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
+import {
+  APP_JOBS,
+  discardOldDataCommandLine,
+  inPlaceRestoreCommandLine,
+  type RestorePlan,
+  type RestoreStep,
+} from "./types";
 
 export const STEPS_BEFORE_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
 
 /** Returns the ordered steps that the operator must take before trading resumes on restored data. */
-export function adviseBeforeTrading(environment: string, gvfx: string): string[] {
+export function listStepsBeforeTrading(environment: string, gvfx: string): string[] {
   return [
     `${APP_JOBS.join(" and ")} stay stopped. ` +
       `Kill switches are restored too: one set after the restore point is off again. ` +
@@ -17,14 +23,14 @@ export function adviseBeforeTrading(environment: string, gvfx: string): string[]
 }
 
 /** Describes the state left by a restore that failed at the given step, and the commands to recover. */
-export function adviseAfterFailure(
+export function describeRestoreFailure(
   plan: RestorePlan,
   at: RestoreStep["kind"],
   stopped: boolean,
   gvfx: string,
 ): string[] {
   const { request, folder, environment } = plan;
-  const again = inPlaceCommand(gvfx, environment, request);
+  const again = inPlaceRestoreCommandLine(gvfx, environment, request);
   const undo = `${gvfx} data restore --undo --confirm ${environment}`;
   // If an earlier run's swap was interrupted, the volumes are inconsistent even when this run fails before its own
   // swap.
@@ -53,7 +59,7 @@ export function adviseAfterFailure(
     case "remove":
       return [
         `the rehearsal is done; ${folder} on ${request.target} was not removed; ` +
-          `to remove it and keep any previous data: ${discardCommand(gvfx, environment, request.target, "beside")}`,
+          `to remove it and keep any previous data: ${discardOldDataCommandLine(gvfx, environment, request.target, "beside")}`,
       ];
     default:
       return [

@@ -7,16 +7,16 @@ import { Command, Option } from "commander";
 import { ProblemError } from "../../../contracts/problem";
 import { formatError } from "../../../environments/errors";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
-import { discardAction, startAction, undoAction } from "./follow-up-actions";
-import { fingerprintAction } from "./fingerprint-action";
-import { listBackupsAction } from "./list-action";
-import { splitDestination } from "./time-options";
-import { restoreAccess, type RestoreAccess } from "./restore-access";
-import { restoreAction, type RestoreOptions } from "./restore-action";
+import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./follow-up-actions";
+import { printLiveFingerprint } from "./fingerprint-action";
+import { printBackupList } from "./list-action";
+import { parseTargetNodeAndTime } from "./time-options";
+import { createRestoreAccess, type RestoreAccess } from "./restore-access";
+import { runRestoreCommand, type RestoreOptions } from "./restore-action";
 
 export interface RestoreDependencies extends CommandIo {
   /** Creates the clients for nodes, secrets and Nomad. @default createRestoreAccess */
@@ -26,7 +26,7 @@ export interface RestoreDependencies extends CommandIo {
 }
 
 /** Context passed to every backup and restore action. */
-export interface ActionContext extends CommandContext {
+export interface RestoreCommandContext extends CommandContext {
   readonly access: RestoreAccess;
   /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
   readonly markChanged: () => void;
@@ -39,14 +39,14 @@ export interface ActionContext extends CommandContext {
 }
 
 export function restoreCommands(environment: () => Environment, io: RestoreDependencies = {}): Command[] {
-  const { access = restoreAccess, reports = ".gvfx" } = io;
+  const { access = createRestoreAccess, reports = ".gvfx" } = io;
   let changed = false;
-  const run = createActionFactory(environment, io, {
+  const run = createCommandActionFactory(environment, io, {
     explain: (error, { signal }) =>
       signal.aborted && !changed ? "Interrupted; nothing was changed." : formatError(error),
     interrupt: {},
   });
-  const act = <Flags>(action: (context: ActionContext, flags: Flags) => Promise<number>) =>
+  const act = <Flags>(action: (context: RestoreCommandContext, flags: Flags) => Promise<number>) =>
     run((task, flags: Flags) => {
       const { env, connection } = task;
       changed = false;
@@ -66,7 +66,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .option("--all", "list every base backup, not only the newest", false)
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", `${CREDENTIALS_HELP}\nExit status: 0 a recovery point exists, 1 none exists, 2 error.`)
-      .action(act(listBackupsAction)),
+      .action(act(printBackupList)),
     new Command("restore")
       .description("restore and verify a backup, alongside the live data or in place")
       .option(
@@ -145,10 +145,10 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
         act((given, flags: RestoreFlags) => {
           const options = parseRestoreFlags(flags, given.env);
           const context = { ...given, yes: options.yes || options.confirm === given.env.name };
-          if (options.undo) return undoAction(context, options);
-          if (options.start) return startAction(context);
-          if (options.discardOld) return discardAction(context, options);
-          return restoreAction(context, options);
+          if (options.undo) return undoInPlaceRestore(context, options);
+          if (options.start) return startJobsAfterRestore(context);
+          if (options.discardOld) return discardRestoreFolders(context, options);
+          return runRestoreCommand(context, options);
         }),
       ),
     new Command("fingerprint")
@@ -156,7 +156,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .option("--node <node>", "the node that runs Postgres (default: the data node)")
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", "\nStop the writers for an exact comparison.\nExit status: 0 done, 2 error.")
-      .action(act(fingerprintAction)),
+      .action(act(printLiveFingerprint)),
   ];
 }
 
@@ -168,7 +168,7 @@ type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & { readonly to?: read
  */
 function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
   const names = nodes.map(({ name }) => name);
-  const options = { ...flags, ...splitDestination(to, names) };
+  const options = { ...flags, ...parseTargetNodeAndTime(to, names) };
   const { at, rehearse, undo, start, discardOld, toTime } = options;
   const others = { "--at": at, "--rehearse": rehearse, "--undo": undo, "--start": start, "--discard-old": discardOld };
   const [other] = Object.entries(others).find(([, given]) => given !== undefined) ?? [];

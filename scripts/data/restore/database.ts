@@ -1,10 +1,10 @@
 /** Verifies a restored database: Postgres must recover and start on the restored files, and read every row. */
 import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
-import { findPostgresContainerScript } from "../../systems/platform-postgres";
-import { RUN_LABEL_OPTION, buildNodeScript } from "./shell";
-import { CONVEX_SQL, SERVER_SQL, TABLES_SQL } from "./fingerprint-sql";
-import type { ReplayEnd } from "./wal-replay";
+import { buildPostgresContainerLookupScript } from "../../systems/platform-postgres";
+import { DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "./shell";
+import { CONVEX_FINGERPRINT_SQL, SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "./fingerprint-sql";
+import type { WalReplayEnd } from "./wal-replay";
 
 /**
  * Timeout for Postgres to start on the restored files. Recovery replays the WAL of up to one base backup interval
@@ -55,15 +55,15 @@ ${sql}GVFX_END_OF_SQL`;
  */
 function fingerprintCommands(container: string, convexDatabase: string): string {
   return `complaints=$(mktemp)
-${psqlCommand(SERVER_SQL, "postgres", container)}
+${psqlCommand(SERVER_IDENTITY_SQL, "postgres", container)}
 for database in $(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --no-align --command 'select datname from pg_database where datallowconn and not datistemplate'); do
-  ${psqlCommand(TABLES_SQL, '"$database"', container)}
-  [ "$database" != ${quoted(convexDatabase)} ] || ${psqlCommand(CONVEX_SQL, '"$database"', container)}
+  ${psqlCommand(TABLE_FINGERPRINTS_SQL, '"$database"', container)}
+  [ "$database" != ${quoted(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container)}
 done`;
 }
 
 /** Prefix of the output line that says why Postgres rejected the restored files. */
-export const REFUSED_PREFIX = "refused ";
+export const POSTGRES_REFUSAL_PREFIX = "refused ";
 
 /**
  * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
@@ -72,7 +72,12 @@ export const REFUSED_PREFIX = "refused ";
  * @param end recovery target, which Postgres must reach in order to start.
  * @default the end of the base backup's WAL
  */
-export function verifyDatabaseScript(image: string, volume: string, convexDatabase: string, end?: ReplayEnd): string {
+export function buildVerifyDatabaseScript(
+  image: string,
+  volume: string,
+  convexDatabase: string,
+  end?: WalReplayEnd,
+): string {
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];
   const settings = [...POSTGRES_SETTINGS, ...target].map((setting) => `-c ${setting}`).join(" ");
   return buildNodeScript(
@@ -80,8 +85,8 @@ export function verifyDatabaseScript(image: string, volume: string, convexDataba
       PG_HBA_RULE: quoted(PG_HBA_RULE),
       STANDBY_SIGNAL: quoted(`${volume}/pgdata/standby.signal`),
       RECOVERY_SIGNAL: quoted(`${volume}/pgdata/recovery.signal`),
-      REFUSED_PREFIX,
-      RUN_LABEL: RUN_LABEL_OPTION,
+      REFUSED_PREFIX: POSTGRES_REFUSAL_PREFIX,
+      RUN_LABEL: DOCKER_RUN_LABEL_OPTION,
       PGDATA,
       POSTGRES_MOUNT,
       VOLUME: quoted(volume),
@@ -96,9 +101,9 @@ export function verifyDatabaseScript(image: string, volume: string, convexDataba
 }
 
 /** Returns a script that prints the fingerprint of the live Postgres on a volume, for comparison with a restore. */
-export function liveFingerprintScript(volume: string, convexDatabase: string): string {
+export function buildLiveFingerprintScript(volume: string, convexDatabase: string): string {
   return buildNodeScript(
-    `${findPostgresContainerScript(volume)}
+    `${buildPostgresContainerLookupScript(volume)}
 ${fingerprintCommands('"$container"', convexDatabase)}`,
     {},
     REMOVE_STDERR_FILE,

@@ -4,47 +4,47 @@ import { STREAM_FILES, STREAM_SNAPSHOT_PATHS, STREAMS_FOLDER } from "../../../co
 import { JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
-import { STATE_FILE } from "./node-facts";
-import { openRepositoryCommands, repositorySecrets, type Repository } from "./repository";
+import { RESTORE_STATE_FILE } from "./node-facts";
+import { buildOpenRepositoryCommands, repositorySecrets, type ResticRepository } from "./repository";
 import { buildNodeScript } from "./shell";
-import type { Replay } from "./types";
+import type { BackupStreamReplay } from "./types";
 
 /** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
-export function replayRoot(folder: string): string {
+export function streamExtractionFolder(folder: string): string {
   return `${folder}/raw/replay`;
 }
 
 /** Returns the folder that holds the fetched stream, whether it came from a snapshot or from the live folder. */
-export function streamFolder(folder: string): string {
-  return `${replayRoot(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
+export function fetchedStreamFolder(folder: string): string {
+  return `${streamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
 }
 
 /**
  * Returns shell code that creates a restore's folder. It first removes unfinished restores of the same base backup,
  * whatever their target time.
  */
-export function prepareFolderCommands(folder: string): string {
+export function buildPrepareFolderCommands(folder: string): string {
   return `folder=${quoted(folder)}
 for old in ${quoted(folder.replace(/-\d{8}T\d+Z$/, ""))}*; do
-  [ "$(cat "$old/${STATE_FILE}" 2>/dev/null)" != unfinished ] || rm -rf "$old"
+  [ "$(cat "$old/${RESTORE_STATE_FILE}" 2>/dev/null)" != unfinished ] || rm -rf "$old"
 done
 [ ! -e "$folder" ] || fail "$folder already exists and was not left by an interrupted restore. Fix: inspect it and move it away"
 mkdir -p "$folder/raw" "$folder/volumes"
 chmod 0755 "$folder" "$folder/volumes"
-echo unfinished >"$folder/${STATE_FILE}"`;
+echo unfinished >"$folder/${RESTORE_STATE_FILE}"`;
 }
 
 /** A restic snapshot, or one folder in it. */
-export interface SnapshotPart {
+export interface ResticSnapshotPath {
   readonly id: string;
   /** Folder within the snapshot. @default the whole snapshot */
   readonly path?: string;
 }
 
 /** Returns a script that writes a snapshot to standard output as a tar archive. */
-export function dumpSnapshotScript(repository: Repository, { id, path = "/" }: SnapshotPart): string {
+export function buildDumpSnapshotScript(repository: ResticRepository, { id, path = "/" }: ResticSnapshotPath): string {
   return buildNodeScript(
-    `${openRepositoryCommands(repository)}\nread_repository dump --archive tar ${id} ${path}`,
+    `${buildOpenRepositoryCommands(repository)}\nread_repository dump --archive tar ${id} ${path}`,
     repositorySecrets(repository),
   );
 }
@@ -53,16 +53,20 @@ export function dumpSnapshotScript(repository: Repository, { id, path = "/" }: S
  * Returns a command that extracts a tar archive from standard input. It must hold no secret, because other users can
  * see command lines.
  */
-export function unpackCommand(into: string): string {
+export function buildUntarCommand(into: string): string {
   return `umask 077; mkdir -p ${quoted(into)} && exec tar -x -f - --numeric-owner -C ${quoted(into)}`;
 }
 
 /** Returns a script that restores a snapshot to a local folder, and prints "bytes N" every two seconds. */
-export function restoreSnapshotScript(repository: Repository, { id, path }: SnapshotPart, into: string): string {
+export function buildRestoreSnapshotScript(
+  repository: ResticRepository,
+  { id, path }: ResticSnapshotPath,
+  into: string,
+): string {
   return buildNodeScript(
     `container=gvfx-restore-restic-$$
 mkdir -p ${quoted(into)}
-${openRepositoryCommands(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
+${buildOpenRepositoryCommands(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
 read_repository restore ${id} --target /restore ${path ? `--include ${path} ` : ""}>/dev/null &
 running=$!
 ticks=0
@@ -88,7 +92,11 @@ container=`,
  * @param into folder on the same node in which to extract the archive.
  * @default write it to standard output
  */
-export function archiveLiveStreamScript(volumesRoot: string, { stream, base, to }: Replay, into?: string): string {
+export function buildArchiveLiveStreamScript(
+  volumesRoot: string,
+  { stream, base, to }: BackupStreamReplay,
+  into?: string,
+): string {
   const { identity, mark, wal, objects } = STREAM_FILES;
   const live = `${volumesRoot}/${hostVolume(JOBS.backup)}/${STREAMS_FOLDER}/${stream}`;
   const replaced = `a new base backup replaced the stream in ${live} since this restore point was chosen. Fix: repeat the command`;
@@ -103,7 +111,7 @@ export function archiveLiveStreamScript(volumesRoot: string, { stream, base, to 
       WAL_FOLDER: wal,
       OBJECTS_FOLDER: objects,
       TARGET_MS: to.getTime(),
-      PIPE_TO_UNPACK: into === undefined ? "" : `| (${unpackCommand(into)})`,
+      PIPE_TO_UNPACK: into === undefined ? "" : `| (${buildUntarCommand(into)})`,
     }),
     {},
     '[ -z "${work:-}" ] || rm -rf "$work"',

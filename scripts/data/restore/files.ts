@@ -31,7 +31,7 @@ export function extractedBackupFolder(folder: string): string {
 }
 
 /** Returns a script that prints a file of the backup, and fails if the file is missing. */
-export function readFileScript(path: string): string {
+export function buildReadFileScript(path: string): string {
   return buildNodeScript(
     `[ -f ${quoted(path)} ] || fail ${quoted(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoted(path)}`,
   );
@@ -41,7 +41,7 @@ export function readFileScript(path: string): string {
  * Returns a script that prints "file<TAB>size<TAB>hash<TAB>path" for every file under a folder. A missing folder counts
  * as empty.
  */
-export function hashFilesScript(folder: string, algorithm: HashAlgorithm = "sha256"): string {
+export function buildHashFilesScript(folder: string, algorithm: HashAlgorithm = "sha256"): string {
   return buildNodeScript(
     `[ -d ${quoted(folder)} ] || return 0
 work=$(mktemp -d)
@@ -85,7 +85,7 @@ const postgresManifestSchema = z.object({
  * Returns the checksum algorithm of a backup_manifest.
  * @throws Error unless all files use the same supported algorithm
  */
-export function manifestAlgorithm(text: string): HashAlgorithm {
+export function parseManifestHashAlgorithm(text: string): HashAlgorithm {
   const named = [
     ...new Set(parsePostgresManifest(text).Files.map((file) => file["Checksum-Algorithm"]?.toLowerCase() ?? "none")),
   ];
@@ -121,7 +121,7 @@ const NOT_IN_MANIFEST = [/^backup_manifest$/, /^pg_wal\//, /^postgresql\.auto\.c
  * platform's manifest.
  * @param text exact content of backup_manifest
  */
-export function postgresProblems(
+export function findPostgresFileProblems(
   text: string,
   found: HashedFolder,
   manifest: Pick<BackupManifest, "postgres">,
@@ -169,14 +169,14 @@ export function postgresProblems(
 }
 
 /** The list of objects that the backup copied from the object store (objects.jsonl). */
-export interface Inventory {
+export interface ObjectInventory {
   readonly lines: readonly InventoryLine[];
   /** SHA-256 of each bucket's inventory lines, by bucket. */
   readonly digests: ReadonlyMap<string, string>;
 }
 
 /** Parses objects.jsonl. @throws Error that names the first invalid line */
-export function parseInventory(lines: readonly string[]): Inventory {
+export function parseObjectInventory(lines: readonly string[]): ObjectInventory {
   const hashes = new Map<string, Hash>();
   const parsed = lines
     .filter((line) => line !== "")
@@ -196,7 +196,10 @@ export function parseInventory(lines: readonly string[]): Inventory {
 }
 
 /** Lists the buckets whose inventory does not match the counts and digest in the backup's manifest. */
-export function inventoryProblems({ lines, digests }: Inventory, buckets: BackupManifest["objects"]): string[] {
+export function findInventoryProblems(
+  { lines, digests }: ObjectInventory,
+  buckets: BackupManifest["objects"],
+): string[] {
   return [...new Set([...Object.keys(buckets), ...digests.keys()])].flatMap((bucket) => {
     const expected = buckets[bucket] ?? { objects: 0, bytes: 0, digest: EMPTY_DIGEST };
     const own = lines.filter((line) => line.bucket === bucket);
@@ -218,7 +221,11 @@ const EMPTY_DIGEST = createHash("sha256").digest("hex");
  * Lists the differences between the restored objects and the inventory.
  * @param where path prefix for messages, for example "objects"
  */
-export function objectProblems(inventory: readonly InventoryLine[], found: HashedFolder, where: string): string[] {
+export function findRestoredObjectProblems(
+  inventory: readonly InventoryLine[],
+  found: HashedFolder,
+  where: string,
+): string[] {
   const problems: string[] = [];
   const left = new Map(inventory.map((line) => [`${line.bucket}/${line.key}`, line]));
   if (left.size !== inventory.length)

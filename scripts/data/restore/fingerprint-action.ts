@@ -3,12 +3,12 @@ import { hostVolume } from "../../../contracts/volumes";
 import { JOBS } from "../../../contracts/services";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { runScript } from "../../systems/ssh";
-import type { ActionContext } from "./command";
-import { liveFingerprintScript } from "./database";
+import type { RestoreCommandContext } from "./command";
+import { buildLiveFingerprintScript } from "./database";
 import { parseFingerprint } from "./fingerprint";
 
-export async function fingerprintAction(
-  { env, access, signal, progress, json, write }: ActionContext,
+export async function printLiveFingerprint(
+  { env, access, signal, progress, json, write }: RestoreCommandContext,
   { node = env.dataPlane.node }: { readonly node?: string },
 ): Promise<number> {
   const machine = access.machine(node);
@@ -17,7 +17,7 @@ export async function fingerprintAction(
   const fingerprint = parseFingerprint(
     await runScript(
       machine,
-      liveFingerprintScript(
+      buildLiveFingerprintScript(
         `${volumesRoot}/${hostVolume(JOBS.postgres)}`,
         convexDatabase(env.dataPlane.convexInstance),
       ),

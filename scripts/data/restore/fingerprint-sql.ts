@@ -26,14 +26,14 @@ const COUNT_AND_HASH_SQL =
   `':', coalesce(sum(('x' || right(gvfx_md5, 16))::bit(64)::bigint::numeric), 0)))`;
 
 /** Returns the server's version, system identifier and databases. Runs in the "postgres" database. */
-export const SERVER_SQL = `${SESSION_SETTINGS_SQL}select json_build_object('kind', 'server', 'version', current_setting('server_version'), 'systemIdentifier', (select system_identifier::text from pg_control_system()), 'databases', (select json_agg(datname order by datname) from pg_database where datallowconn and not datistemplate));
+export const SERVER_IDENTITY_SQL = `${SESSION_SETTINGS_SQL}select json_build_object('kind', 'server', 'version', current_setting('server_version'), 'systemIdentifier', (select system_identifier::text from pg_control_system()), 'databases', (select json_agg(datname order by datname) from pg_database where datallowconn and not datistemplate));
 `;
 
 /**
  * Returns each table's row count and hash. Runs in every database, through a temporary function that is dropped on
  * disconnect.
  */
-export const TABLES_SQL = `${SESSION_SETTINGS_SQL}create function pg_temp.gvfx_tables() returns setof json language plpgsql as $function$
+export const TABLE_FINGERPRINTS_SQL = `${SESSION_SETTINGS_SQL}create function pg_temp.gvfx_tables() returns setof json language plpgsql as $function$
 declare relation record;
 begin
   for relation in select n.nspname, c.relname from pg_class c join pg_namespace n on n.oid = c.relnamespace
@@ -54,7 +54,7 @@ const findSchemaSql = (relation: string, columns: readonly string[]): string =>
  * Convex's database. References cover stored files, function packages and their external dependencies. Exports and
  * search segments are omitted, because they are regenerated from the rows.
  */
-export const CONVEX_SQL = `${SESSION_SETTINGS_SQL}create function pg_temp.gvfx_convex() returns setof json language plpgsql as $function$
+export const CONVEX_FINGERPRINT_SQL = `${SESSION_SETTINGS_SQL}create function pg_temp.gvfx_convex() returns setof json language plpgsql as $function$
 declare
   double_schema text := ${findSchemaSql("tables", ["name", "number", "relation"])};
   backend_schema text := ${findSchemaSql("documents", ["id", "ts", "table_id", "json_value", "deleted"])};

@@ -23,7 +23,7 @@ export interface ObjectReference {
   readonly size: number | undefined;
 }
 
-export interface Fingerprint {
+export interface DatabaseFingerprint {
   /** The Postgres server's `server_version`. */
   readonly version: string;
   readonly systemIdentifier: string;
@@ -60,7 +60,7 @@ const lineSchema = z.discriminatedUnion("kind", [
 type FingerprintLine = z.infer<typeof lineSchema>;
 
 /** Parses the JSON lines that the fingerprint SQL prints. @throws Error if the output is malformed */
-export function parseFingerprint(lines: readonly string[]): Fingerprint {
+export function parseFingerprint(lines: readonly string[]): DatabaseFingerprint {
   const parsed = lines
     .filter((line) => line !== "")
     .map((line): FingerprintLine => {
@@ -141,8 +141,8 @@ export function findDanglingReferences(
  * Lists how the restored server differs from the backed-up one: system identifier, major version, or missing Convex
  * tables.
  */
-export function serverProblems(
-  found: Fingerprint,
+export function findRestoredServerProblems(
+  found: DatabaseFingerprint,
   { postgres }: Pick<BackupManifest, "postgres">,
   convexDatabase: string,
 ): string[] {

@@ -1,20 +1,33 @@
 /** The actions that follow an in-place restore: `--undo`, `--start` and `--discard-old`. */
 import { UserError } from "../../command/errors";
-import { claimOrConfirm } from "../../procedure/open-claims";
-import { withLocks, type EndState } from "../../procedure/lock-lifetime";
+import { takeClaimOrConfirmSkip } from "../../procedure/open-claims";
+import { withLocks, type ProcedureEndState } from "../../procedure/lock-lifetime";
 import { createBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Step, Steps } from "../../procedure/step";
 import { runScript } from "../../systems/ssh";
 import { createRestoreRun } from "./owner-mutex";
-import type { ActionContext } from "./command";
-import { adviseBeforeTrading } from "./advice";
+import type { RestoreCommandContext } from "./command";
+import { listStepsBeforeTrading } from "./advice";
 import { VOLUMES_CONSISTENT_STATE, RESTORE_CLAIM_ID } from "./procedure";
-import { DATA_JOBS, maxRestoreDowntime, startInTiers, stopInTiers, jobStopTimeout, type DataJobControl } from "./jobs";
-import { requireHalted } from "./halt";
-import { unfinishedSwapsScript } from "./node-facts";
-import { withLockCheck, type RestoreRun } from "./owner";
-import { discardScript, listVolumeUsersScript, formatFileTimestamp, undoCheckScript, undoScript } from "./swap";
+import {
+  DATA_JOBS,
+  maxRestoreDowntime,
+  startJobsInDependencyOrder,
+  stopJobsInDependencyOrder,
+  jobStopTimeout,
+  type DataJobControl,
+} from "./jobs";
+import { requireTradingHalted } from "./halt";
+import { buildUnfinishedSwapsScript } from "./node-facts";
+import { prefixScriptWithLockCheck, type RestoreRun } from "./owner";
+import {
+  buildDiscardOldDataScript,
+  buildListVolumeUsersScript,
+  formatFileTimestamp,
+  buildUndoPrecheckScript,
+  buildUndoSwapScript,
+} from "./swap";
 import { APP_JOBS } from "./types";
 import { JOBS } from "../../../contracts/services";
 
@@ -25,7 +38,7 @@ interface ConfirmedActionFlags {
 }
 
 function refuseIfUnconfirmed(
-  { env, logError }: ActionContext,
+  { env, logError }: RestoreCommandContext,
   confirm: string | undefined,
   consequence: string,
 ): boolean {
@@ -41,18 +54,23 @@ function refuseIfUnconfirmed(
  * @param run the run that holds the node's lock. Omit it for read-only scripts
  */
 function dataNodeRunner(
-  { env, access }: ActionContext,
+  { env, access }: RestoreCommandContext,
   run?: RestoreRun,
 ): { readonly volumesRoot: string; readonly on: (text: string) => Promise<string[]> } {
   const { name, volumesRoot } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
   return {
     volumesRoot,
     on: (text) =>
-      runScript(access.machine(name), run ? withLockCheck(run, text) : text, { variables: access.sshVariables }),
+      runScript(access.machine(name), run ? prefixScriptWithLockCheck(run, text) : text, {
+        variables: access.sshVariables,
+      }),
   };
 }
 
-export async function undoAction(context: ActionContext, { confirm, takeOver }: ConfirmedActionFlags): Promise<number> {
+export async function undoInPlaceRestore(
+  context: RestoreCommandContext,
+  { confirm, takeOver }: ConfirmedActionFlags,
+): Promise<number> {
   const { env, signal, progress, write, gvfx } = context;
   if (
     refuseIfUnconfirmed(
@@ -64,7 +82,7 @@ export async function undoAction(context: ActionContext, { confirm, takeOver }: 
     return 1;
   const lines: string[] = [];
   await runProcedure(defineUndo(context, takeOver, lines), { signal, reporter: createBarReporter(progress) });
-  write([...lines, ...adviseBeforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
+  write([...lines, ...listStepsBeforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
   return 0;
 }
 
@@ -72,23 +90,23 @@ export async function undoAction(context: ActionContext, { confirm, takeOver }: 
  * Builds the procedure that reverts an in-place restore.
  * @param output receives the node's messages about the renamed volumes
  */
-function defineUndo(context: ActionContext, takeOver: string | undefined, output: string[]): Procedure {
+function defineUndo(context: RestoreCommandContext, takeOver: string | undefined, output: string[]): Procedure {
   const { env, access, now } = context;
   const { run, mutex } = createRestoreRun(context, env.dataPlane.node, takeOver);
   const { volumesRoot, on } = dataNodeRunner(context, run);
   let jobs: DataJobControl;
   let ran: readonly string[];
-  let end: EndState = { state: "half-done" };
+  let end: ProcedureEndState = { state: "half-done" };
   return {
     mutex,
     async preconditions() {
-      await on(undoCheckScript(volumesRoot));
+      await on(buildUndoPrecheckScript(volumesRoot));
       jobs = access.jobs();
       ran = (await jobs.facts())
         .filter(({ id, state }) => APP_JOBS.includes(id) && state === "running")
         .map(({ id }) => id);
     },
-    claim: () => claimOrConfirm(context, "restore", RESTORE_CLAIM_ID),
+    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID),
     steps: [planSteps],
     async onFailure(step, error) {
       if (step === "start-jobs") return;
@@ -111,13 +129,13 @@ function defineUndo(context: ActionContext, takeOver: string | undefined, output
 
   async function stopJobs(): Promise<void> {
     await jobs.stopBackups(jobStopTimeout(env, JOBS.backup));
-    await stopInTiers(jobs, env, [...DATA_JOBS, ...ran].reverse());
+    await stopJobsInDependencyOrder(jobs, env, [...DATA_JOBS, ...ran].reverse());
   }
 
   async function swapBack(): Promise<void> {
-    const users = (await on(listVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
+    const users = (await on(buildListVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
     if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
-    output.push(...(await on(undoScript(volumesRoot, formatFileTimestamp(now())))));
+    output.push(...(await on(buildUndoSwapScript(volumesRoot, formatFileTimestamp(now())))));
     end = VOLUMES_CONSISTENT_STATE;
   }
 }
@@ -127,7 +145,7 @@ function defineUndo(context: ActionContext, takeOver: string | undefined, output
  * @returns whether the jobs were restarted, and advice for the operator
  */
 async function recoverFromFailedUndo(
-  context: ActionContext,
+  context: RestoreCommandContext,
   run: RestoreRun,
   jobs: DataJobControl,
   ran: readonly string[],
@@ -135,7 +153,7 @@ async function recoverFromFailedUndo(
   const { env, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context, run);
   const again = `to resume: ${gvfx} data restore --undo --confirm ${env.name}`;
-  const half = await on(unfinishedSwapsScript(volumesRoot)).catch(() => undefined);
+  const half = await on(buildUnfinishedSwapsScript(volumesRoot)).catch(() => undefined);
   if (half === undefined)
     return {
       restarted: false,
@@ -158,20 +176,20 @@ async function recoverFromFailedUndo(
   }
 }
 
-function defineStartStep({ env }: ActionContext, jobs: DataJobControl, ids: readonly string[]): Step {
+function defineStartStep({ env }: RestoreCommandContext, jobs: DataJobControl, ids: readonly string[]): Step {
   return {
     id: "start-jobs",
     title: `start ${ids.join(", ")}`,
     uninterruptible: true,
-    run: () => startInTiers(jobs, env, ids),
+    run: () => startJobsInDependencyOrder(jobs, env, ids),
   };
 }
 
 /** Starts the data plane, halts trading, and then starts the app's stopped jobs. */
-export async function startAction(context: ActionContext): Promise<number> {
+export async function startJobsAfterRestore(context: RestoreCommandContext): Promise<number> {
   const { env, access, write, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context);
-  const half = await on(unfinishedSwapsScript(volumesRoot));
+  const half = await on(buildUnfinishedSwapsScript(volumesRoot));
   if (half.length > 0)
     throw new Error(
       `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
@@ -197,14 +215,14 @@ export async function startAction(context: ActionContext): Promise<number> {
     id: "halt-trading",
     title: "halt trading",
     async run() {
-      requireHalted(await access.haltTrading(context.now()), context.yes === true, gvfx);
+      requireTradingHalted(await access.haltTrading(context.now()), context.yes === true, gvfx);
       halted = true;
     },
   };
   const procedure: Procedure = {
     // `--start` does not take the node's restore lock, so it relies on the claim to exclude a running restore, which
     // would stop these jobs again.
-    claim: () => claimOrConfirm(context, "restore", RESTORE_CLAIM_ID, false),
+    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID, false),
     beforeStep: async () => context.markChanged(),
     steps: [
       { ...defineStartStep(context, jobs, DATA_JOBS), id: "start-data-plane" },
@@ -224,8 +242,8 @@ export async function startAction(context: ActionContext): Promise<number> {
   return 0;
 }
 
-export async function discardAction(
-  context: ActionContext,
+export async function discardRestoreFolders(
+  context: RestoreCommandContext,
   {
     confirm,
     to = context.env.dataPlane.node,
@@ -248,9 +266,9 @@ export async function discardAction(
     context.markChanged();
     return runScript(
       machine,
-      withLockCheck(
+      prefixScriptWithLockCheck(
         run,
-        discardScript(env.nodes.find(({ name }) => name === to)!.volumesRoot, beside ? "beside" : "all"),
+        buildDiscardOldDataScript(env.nodes.find(({ name }) => name === to)!.volumesRoot, beside ? "beside" : "all"),
       ),
       { variables: access.sshVariables },
     );

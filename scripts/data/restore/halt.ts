@@ -5,9 +5,9 @@
 import { Duration } from "../../../contracts/units";
 import { UserError } from "../../command/errors";
 import type { Connection } from "../../systems/connection";
-import { restoredDatabase, tradingAccess } from "../../trading/access";
+import { createSqlOnlyAppDatabase, createTradingHaltClients } from "../../trading/access";
 import { haltTrading } from "../../trading/operations";
-import { judgeGateways, type TradingState } from "../../trading/state";
+import { judgeGatewayHalt, type TradingState } from "../../trading/state";
 
 const HALT_REASON = "restored from a backup; reconcile with the exchange";
 
@@ -16,7 +16,10 @@ const HALT_REASON = "restored from a backup; reconcile with the exchange";
  * flight.
  */
 export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingState> {
-  const access = { ...tradingAccess(connection), listDatabases: () => [restoredDatabase(connection)] };
+  const access = {
+    ...createTradingHaltClients(connection),
+    listDatabases: () => [createSqlOnlyAppDatabase(connection)],
+  };
   const options = { wait: Duration.seconds(0), say: () => undefined };
   return haltTrading(access, { since: now.toISOString(), reason: HALT_REASON }, options);
 }
@@ -26,14 +29,14 @@ export function haltRestoredApp(connection: Connection, now: Date): Promise<Trad
  * @param withoutGateways accept the kill switch alone, for example when Consul is down
  * @throws UserError if the halt is incomplete
  */
-export function requireHalted(state: TradingState, withoutGateways: boolean, gvfx: string): void {
+export function requireTradingHalted(state: TradingState, withoutGateways: boolean, gvfx: string): void {
   const open = state.killSwitches.find(({ state: value }) => value !== "on" && value !== "unused");
   if (open)
     throw new UserError(
       `the kill switch could not be set in the restored database (${open.error ?? "it is still off"}). ` +
         `The API was not started, because it could trade before you have reconciled.\nFix: ${gvfx} why gvfx-postgres, then repeat this command`,
     );
-  if (withoutGateways || judgeGateways(state) === "halted") return;
+  if (withoutGateways || judgeGatewayHalt(state) === "halted") return;
   const reasons = [state.consul, ...state.gateways].flatMap(({ error }) => error ?? []);
   throw new UserError(
     `the gateways were not seen to refuse orders (${reasons.join("; ") || "they still pass them"}). The API was not started.\n` +

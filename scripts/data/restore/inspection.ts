@@ -5,7 +5,7 @@ import type { Environment } from "../../../environments/schema";
 import { runScript } from "../../systems/ssh";
 import type { RestoreAccess } from "./restore-access";
 import { DATA_JOBS } from "./jobs";
-import { inspectScript, parseNodeFacts } from "./node-facts";
+import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
 import { type NodeFacts, type RestoreFacts, type UnreachableNode } from "./types";
 
 /** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
@@ -29,7 +29,7 @@ export function inspectNodes(
         return parseNodeFacts(
           name,
           volumesRoot,
-          await runScript(access.machine(name), inspectScript(volumesRoot, access.references), {
+          await runScript(access.machine(name), buildInspectNodeScript(volumesRoot, access.references), {
             variables: access.sshVariables,
             signal,
           }),

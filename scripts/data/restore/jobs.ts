@@ -57,7 +57,7 @@ type JobTimeoutSettings = Pick<Environment, "dataPlane" | "lease" | "rollout">;
  * Stops jobs in reverse start order, so that writers stop first.
  * @param lostNode the former data node, if it is down
  */
-export function stopInTiers(
+export function stopJobsInDependencyOrder(
   jobs: DataJobControl,
   env: JobTimeoutSettings,
   ids: readonly string[],
@@ -66,7 +66,11 @@ export function stopInTiers(
   return runTiers([...START_TIERS].reverse(), ids, (id) => jobs.stop(id, jobStopTimeout(env, id), lostNode));
 }
 
-export function startInTiers(jobs: DataJobControl, env: JobTimeoutSettings, ids: readonly string[]): Promise<void> {
+export function startJobsInDependencyOrder(
+  jobs: DataJobControl,
+  env: JobTimeoutSettings,
+  ids: readonly string[],
+): Promise<void> {
   return runTiers(START_TIERS, ids, (id) => jobs.start(id, jobStartTimeout(env)));
 }
 
@@ -113,7 +117,7 @@ export function pinnedNode(job: RegisteredJob): string | undefined {
   );
 }
 
-export class NomadDataJobs implements DataJobControl {
+export class NomadDataJobControl implements DataJobControl {
   private readonly api: NomadApi;
   private readonly operator: NomadOperator;
   private readonly namespace: string;

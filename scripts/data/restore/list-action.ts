@@ -1,17 +1,17 @@
 /** `gvfx data backups`: prints the recoverable time ranges, the backup lag, and the base backups. */
 import { formatColumns, pluralize } from "../../command/format";
-import type { ActionContext } from "./command";
-import { newestPoint } from "./points";
+import type { RestoreCommandContext } from "./command";
+import { findNewestRestorePoint } from "./points";
 import { findBackups, readManifests } from "./points-source";
 import { formatRange, recoverableRanges } from "./ranges";
-import { formatBackupAge, formatPoints } from "./text";
+import { formatBackupAge, formatRestorePoints } from "./text";
 import { recoveryTime } from "./types";
 
 /** Number of backups listed without `--all`, chosen to fit one terminal screen. */
 const MAX_LISTED_BACKUPS = 12;
 
-export async function listBackupsAction(
-  context: ActionContext,
+export async function printBackupList(
+  context: RestoreCommandContext,
   { from, all }: { readonly from: string; readonly all: boolean },
 ): Promise<number> {
   const { env, progress, now, json, write, gvfx } = context;
@@ -23,7 +23,7 @@ export async function listBackupsAction(
   listing.done(`${pluralize(bases.length, "base backup")} ${source.kind === "s3" ? "in S3" : `on ${source.node}`}`);
   const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
   const ranges = recoverableRanges(backups);
-  const newest = newestPoint(backups);
+  const newest = findNewestRestorePoint(backups);
   // Without a stream, the recovery point is the start of the base backup, which is earlier than its snapshot's time.
   const dumpedAt = newest && !newest.replay ? manifests.get(newest.id)?.postgres.startedAt : undefined;
   const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTime(newest) : null;
@@ -46,7 +46,7 @@ export async function listBackupsAction(
     write(
       [
         ...(newest ? [...summary, ""] : []),
-        formatPoints(listed, bases.length, now(), `${gvfx} data backups`, env.nomad.namespace),
+        formatRestorePoints(listed, bases.length, now(), `${gvfx} data backups`, env.nomad.namespace),
       ].join("\n"),
     );
   }

@@ -4,8 +4,8 @@ import { quoted } from "../../../contracts/shell";
 import { LOCAL_REPOSITORY, BACKUP_MOUNT } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
-import { lockFolder, parseOwner, PRINT_LOCK_OWNER } from "./owner";
-import { parseRecord, PRINT_RECORD } from "./record";
+import { restoreLockFolder, parseLockOwner, PRINT_LOCK_OWNER_SHELL } from "./owner";
+import { parseRestoreRecord, PRINT_RESTORE_RECORD_SHELL } from "./record";
 import { CONTAINER_LABEL, buildNodeScript } from "./shell";
 import {
   RESTORE_FOLDER_PREFIX,
@@ -19,11 +19,11 @@ import {
 const REQUIRED_PROGRAMS = ["docker", "tar", "sha256sum", "find", "df", "awk", "base64", "findmnt"] as const;
 
 /** File that marks a folder as created by a restore, and holds its state: "unfinished" or "proven". */
-export const STATE_FILE = "gvfx-restore";
+export const RESTORE_STATE_FILE = "gvfx-restore";
 /** Infix in the name of a volume's pre-restore data: `<volume>.before-restore-<timestamp>`. */
 export const BEFORE_RESTORE_INFIX = ".before-restore-";
 /** Infix in the name of the data that `--undo` replaced: `<volume>.undone-<timestamp>`. */
-export const UNDONE_INFIX = ".undone-";
+export const UNDONE_VOLUME_INFIX = ".undone-";
 /**
  * File in a restore's folder that holds the swap's timestamp. It exists from before the first rename until after the
  * last.
@@ -35,12 +35,12 @@ export const UNDO_MARKER_FILE = ".gvfx-restore-undo";
 /**
  * Shell code that prints "begun FOLDER" for each unfinished swap, and "undoing" for an unfinished undo. Requires $root.
  */
-export const PRINT_UNFINISHED_SWAPS = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
+export const PRINT_UNFINISHED_SWAPS_SHELL = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
 [ ! -e "$root/${UNDO_MARKER_FILE}" ] || echo undoing`;
 
 /** Returns a quick script that reports only unfinished swaps and undos. */
-export function unfinishedSwapsScript(volumesRoot: string): string {
-  return buildNodeScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS}`);
+export function buildUnfinishedSwapsScript(volumesRoot: string): string {
+  return buildNodeScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SHELL}`);
 }
 
 /** Returns the path of the restic repository on a node. */
@@ -53,7 +53,7 @@ export function repositoryFolder(volumesRoot: string): string {
  * found through mountinfo, which identifies a bind mount by its device and its path in that file system, regardless of
  * the mount point.
  */
-export const VOLUME_USERS_FUNCTION = `users_of() {
+export const VOLUME_USERS_SHELL_FUNCTION = `users_of() {
   docker ps --filter "volume=$1" --format 'container {{.Names}}' 2>/dev/null || true
   [ -d "$1" ] || return 0
   at=$(findmnt --noheadings --first-only --output TARGET --target "$1")
@@ -67,23 +67,23 @@ export const VOLUME_USERS_FUNCTION = `users_of() {
  * Returns the script that prints a node's facts for parseNodeFacts.
  * @param images references of the images that a restore needs
  */
-export function inspectScript(volumesRoot: string, images: readonly string[]): string {
+export function buildInspectNodeScript(volumesRoot: string, images: readonly string[]): string {
   return buildNodeScript(
     loadShellScript("scripts/data/restore/inspect-node.sh", {
       VOLUMES_ROOT: quoted(volumesRoot),
       PROGRAMS: REQUIRED_PROGRAMS.join(" "),
       REPOSITORY_CONFIG: quoted(`${repositoryFolder(volumesRoot)}/config`),
-      DEFINE_USERS_OF: VOLUME_USERS_FUNCTION,
+      DEFINE_USERS_OF: VOLUME_USERS_SHELL_FUNCTION,
       VOLUMES: RESTORED_VOLUMES.map(quoted).join(" "),
       IMAGES: images.map(quoted).join(" "),
       RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
-      STATE_FILE,
-      PRINT_RECORD,
-      PRINT_UNFINISHED_SWAPS,
+      STATE_FILE: RESTORE_STATE_FILE,
+      PRINT_RECORD: PRINT_RESTORE_RECORD_SHELL,
+      PRINT_UNFINISHED_SWAPS: PRINT_UNFINISHED_SWAPS_SHELL,
       BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
-      UNDONE: UNDONE_INFIX,
-      LOCK_FOLDER: quoted(lockFolder(volumesRoot)),
-      PRINT_LOCK_OWNER,
+      UNDONE: UNDONE_VOLUME_INFIX,
+      LOCK_FOLDER: quoted(restoreLockFolder(volumesRoot)),
+      PRINT_LOCK_OWNER: PRINT_LOCK_OWNER_SHELL,
       CONTAINER_LABEL,
     }),
   );
@@ -122,7 +122,7 @@ export function parseNodeFacts(name: string, volumesRoot: string, lines: readonl
       const short = path.slice(path.lastIndexOf(RESTORE_FOLDER_PREFIX) + RESTORE_FOLDER_PREFIX.length);
       const record =
         state === "proven"
-          ? parseRecord(
+          ? parseRestoreRecord(
               short,
               values("record")
                 .find((each) => each.startsWith(`${path} `))
@@ -133,7 +133,7 @@ export function parseNodeFacts(name: string, volumesRoot: string, lines: readonl
     }),
     keptAside: values("aside"),
     undoing: lines.includes("undoing"),
-    owner: parseOwner(lines),
+    owner: parseLockOwner(lines),
     restoreContainers: values("restoring").filter((container) => !values("owned").includes(container)),
   };
 }

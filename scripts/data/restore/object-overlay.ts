@@ -14,7 +14,7 @@ export interface ObjectVersion extends MirroredObject {
 }
 
 /** Returns a script that prints every line of each object version's metadata file as "./NAME.json:LINE". */
-export function listVersionsScript(objects: string): string {
+export function buildListObjectVersionsScript(objects: string): string {
   return buildNodeScript(`[ -d ${quoted(objects)} ] || return 0
 cd ${quoted(objects)}
 find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
@@ -26,7 +26,7 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
  * @param found the hashed files in the same folder
  * @throws VerificationFailed if a version is missing or damaged
  */
-export function chooseVersions(lines: readonly string[], found: HashedFolder, to: Date): ObjectVersion[] {
+export function selectObjectVersions(lines: readonly string[], found: HashedFolder, to: Date): ObjectVersion[] {
   const texts = new Map<string, string>();
   for (const line of lines) {
     const [, name, text] = /^\.\/(.+?)\.json:(.*)$/s.exec(line) ?? [];
@@ -55,7 +55,7 @@ export function chooseVersions(lines: readonly string[], found: HashedFolder, to
 }
 
 /** Returns a script that moves each object version from the stream's folder to its bucket and key. */
-export function overlayScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
+export function buildApplyObjectVersionsScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
   const folders = new Set(versions.map((version) => posix.dirname(`${into}/${objectPath(version)}`)));
   return buildNodeScript(
     [
@@ -66,7 +66,10 @@ export function overlayScript(from: string, into: string, versions: readonly Obj
   );
 }
 
-export function overlayInventory(base: readonly InventoryLine[], versions: readonly ObjectVersion[]): InventoryLine[] {
+export function applyVersionsToInventory(
+  base: readonly InventoryLine[],
+  versions: readonly ObjectVersion[],
+): InventoryLine[] {
   const lines = versions.map(({ bucket, key, size, sha256, contentType }) => ({
     bucket,
     key,

@@ -4,7 +4,7 @@
 import { loadShellScript } from "../../../constructs/shell-script";
 import { OBJECT_SERVER } from "../../../contracts/images";
 import { quoted } from "../../../contracts/shell";
-import { envFile, RUN_LABEL_OPTION, buildNodeScript } from "./shell";
+import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "./shell";
 
 /** Timeout for MinIO to start. It normally responds within seconds, so a minute indicates an unhealthy machine. */
 const START_TIMEOUT_SECONDS = 60;
@@ -33,7 +33,7 @@ const MINIO_SERVER_COMMAND = `exec ${OBJECT_SERVER} server --address 127.0.0.1:9
  * Returns a script that starts MinIO on a new volume without a network, loads every bucket, and prints "loaded BUCKET"
  * for each.
  */
-export function loadObjectsScript({
+export function buildLoadObjectsScript({
   serverImage,
   clientImage,
   from,
@@ -53,13 +53,13 @@ export function loadObjectsScript({
       SOURCE_FOLDER: quoted(from),
       READ_BACK_FOLDER: quoted(readBack),
       BUCKETS: quoted(buckets.join(" ")),
-      RUN_LABEL: RUN_LABEL_OPTION,
+      RUN_LABEL: DOCKER_RUN_LABEL_OPTION,
       SERVER_IMAGE: quoted(serverImage),
       SERVER_COMMAND: quoted(MINIO_SERVER_COMMAND),
       CLIENT_IMAGE: quoted(clientImage),
       CLIENT_SCRIPT: quoted(clientScript),
     }),
-    { env: envFile({ MINIO_ROOT_USER: rootUser, MINIO_ROOT_PASSWORD: rootPassword }) },
+    { env: formatDockerEnvFile({ MINIO_ROOT_USER: rootUser, MINIO_ROOT_PASSWORD: rootPassword }) },
     '[ -z "${client:-}" ] || docker rm --force "$client"; [ -z "${server:-}" ] || docker rm --force "$server"',
   );
 }

@@ -3,9 +3,9 @@
  * steps.
  */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
-import type { Fingerprint } from "./fingerprint";
+import type { DatabaseFingerprint } from "./fingerprint";
 import type { RestoreStep } from "./types";
-import type { ReplayEnd } from "./wal-replay";
+import type { WalReplayEnd } from "./wal-replay";
 
 /** Thrown when a verification step finds that the backup is damaged or incomplete. */
 export class VerificationFailed extends Error {
@@ -14,7 +14,7 @@ export class VerificationFailed extends Error {
     super(
       `${problems.length} ${problems.length === 1 ? "item does" : "items do"} not match the backup; the first: ${problems[0]}`,
     );
-    this.name = "NotProven";
+    this.name = "VerificationFailed";
   }
 }
 
@@ -26,7 +26,7 @@ export interface FilesVerification {
 }
 
 /** Result of verifying the stream of WAL and objects that follows a base backup. */
-export interface StreamVerification extends ReplayEnd {
+export interface StreamVerification extends WalReplayEnd {
   /** All objects at the target time. */
   readonly inventory: readonly InventoryLine[];
   /** Number of objects that come from the stream instead of the base backup. */
@@ -48,7 +48,7 @@ export interface RestoreOperations {
    * Starts Postgres on the restored files, replays the WAL and reads every row.
    * @throws VerificationFailed if Postgres rejects the files
    */
-  verifyDatabase(end?: ReplayEnd): Promise<Fingerprint>;
+  verifyDatabase(end?: WalReplayEnd): Promise<DatabaseFingerprint>;
   /** Loads the objects into a new object store and reads them back. @returns their differences from the inventory */
   loadObjects(proof: Pick<FilesVerification, "inventory">): Promise<readonly string[]>;
   markVerified(): Promise<void>;

@@ -3,15 +3,15 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import type { HeldMutex } from "../../procedure/lock-lifetime";
 import { runScript } from "../../systems/ssh";
-import type { ActionContext } from "./command";
+import type { RestoreCommandContext } from "./command";
 import {
-  cleanUpScript,
-  LOCK_ACQUIRED,
-  lockFolder,
+  buildRunCleanupScript,
+  LOCK_ACQUIRED_OUTPUT,
+  restoreLockFolder,
   lockHeldProblem,
-  acquireLockScript,
-  parseOwner,
-  releaseLockScript,
+  buildAcquireLockScript,
+  parseLockOwner,
+  buildReleaseLockScript,
   type RestoreRun,
 } from "./owner";
 
@@ -23,7 +23,7 @@ const RUN_ID_PATTERN = /^[0-9a-f]{12}$/;
  * @param takeOver id of a run that the operator declares dead
  */
 export function createRestoreRun(
-  { env, access, now, logError }: Pick<ActionContext, "env" | "access" | "now" | "logError">,
+  { env, access, now, logError }: Pick<RestoreCommandContext, "env" | "access" | "now" | "logError">,
   node: string,
   takeOver: string | undefined,
 ): { readonly run: RestoreRun; readonly mutex: () => Promise<HeldMutex> } {
@@ -35,15 +35,15 @@ export function createRestoreRun(
     runScript(access.machine(name), text, { variables: access.sshVariables });
   const run: RestoreRun = {
     id: randomBytes(6).toString("hex"),
-    owner: lockFolder(env.nodes.find(({ name }) => name === node)!.volumesRoot),
+    owner: restoreLockFolder(env.nodes.find(({ name }) => name === node)!.volumesRoot),
     takenOver: takeOver,
   };
   return { run, mutex };
 
   async function mutex(): Promise<HeldMutex> {
-    const answer = await on(node, acquireLockScript(run, `${hostname()} ${now().toISOString()}`));
-    if (!answer.includes(LOCK_ACQUIRED)) {
-      const { what, fix } = lockHeldProblem(node, run.owner, parseOwner(answer));
+    const answer = await on(node, buildAcquireLockScript(run, `${hostname()} ${now().toISOString()}`));
+    if (!answer.includes(LOCK_ACQUIRED_OUTPUT)) {
+      const { what, fix } = lockHeldProblem(node, run.owner, parseLockOwner(answer));
       throw new Error(`${what}; nothing was changed; ${fix}`);
     }
     // After a takeover, remove the dead run's containers and secrets from the other nodes too: it may have read its
@@ -52,13 +52,13 @@ export function createRestoreRun(
       await Promise.all(
         env.nodes
           .filter(({ name }) => name !== node)
-          .map(({ name }) => on(name, cleanUpScript([takeOver])).catch(() => undefined)),
+          .map(({ name }) => on(name, buildRunCleanupScript([takeOver])).catch(() => undefined)),
       );
     return { release };
   }
 
   async function release(): Promise<void> {
-    await on(node, releaseLockScript(run)).catch((error: unknown) =>
+    await on(node, buildReleaseLockScript(run)).catch((error: unknown) =>
       logError(
         `the restore lock on ${node} could not be released (${error instanceof Error ? error.message : String(error)}), ` +
           `so the next restore will be refused. Fix: run that one with --take-over ${run.id}`,

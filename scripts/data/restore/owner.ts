@@ -3,8 +3,8 @@
  * node's volumesRoot, containing one file named after the owning run's id.
  */
 import { quoted } from "../../../contracts/shell";
-import { CONTAINER_LABEL, buildNodeScript, SECRETS_PREFIX } from "./shell";
-import type { RestoreProblem, RunOwner } from "./types";
+import { CONTAINER_LABEL, buildNodeScript, SECRETS_FOLDER_PREFIX } from "./shell";
+import type { RestoreProblem, RestoreLockOwner } from "./types";
 
 /** One invocation of a command that changes restore data on a node. */
 export interface RestoreRun {
@@ -17,17 +17,17 @@ export interface RestoreRun {
 }
 
 /** The line that buildAcquireLockScript prints when it has acquired the lock. */
-export const LOCK_ACQUIRED = "mine";
+export const LOCK_ACQUIRED_OUTPUT = "mine";
 
-export function lockFolder(volumesRoot: string): string {
+export function restoreLockFolder(volumesRoot: string): string {
   return `${volumesRoot}/.gvfx-restore-owner`;
 }
 
 /** Shell code that prints "owner RUN HOST SINCE" for the run that holds the lock. Requires $owner. */
-export const PRINT_LOCK_OWNER = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
+export const PRINT_LOCK_OWNER_SHELL = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
 
 /** Parses the output of PRINT_LOCK_OWNER_SHELL. Returns undefined if no run holds the lock. */
-export function parseOwner(lines: readonly string[]): RunOwner | undefined {
+export function parseLockOwner(lines: readonly string[]): RestoreLockOwner | undefined {
   const [, run, host, since] = lines.find((line) => line.startsWith("owner "))?.split(" ") ?? [];
   return run === undefined ? undefined : { run, host: host || "an unknown machine", since: since || "an unknown time" };
 }
@@ -36,7 +36,7 @@ export function parseOwner(lines: readonly string[]): RunOwner | undefined {
  * Explains that another run holds the node's lock, and how to take it over if that run is dead.
  * @param owner undefined while the lock is being created or removed
  */
-export function lockHeldProblem(node: string, folder: string, owner: RunOwner | undefined): RestoreProblem {
+export function lockHeldProblem(node: string, folder: string, owner: RestoreLockOwner | undefined): RestoreProblem {
   if (!owner)
     return {
       what: `another restore on ${node} is starting or finishing, or was interrupted as it started`,
@@ -50,13 +50,13 @@ export function lockHeldProblem(node: string, folder: string, owner: RunOwner | 
 }
 
 /** Prefixes a script with the run's id, which then labels its containers and secret folders. */
-export function withRunId({ id }: Pick<RestoreRun, "id">, text: string): string {
+export function prefixScriptWithRunId({ id }: Pick<RestoreRun, "id">, text: string): string {
   return `gvfx_run=${quoted(id)}\n${text}`;
 }
 
 /** Prefixes a script with the run's id and lock path, so that it fails if another run has taken over the lock. */
-export function withLockCheck({ id, owner }: Pick<RestoreRun, "id" | "owner">, text: string): string {
-  return withRunId({ id }, `gvfx_owner=${quoted(owner)}\n${text}`);
+export function prefixScriptWithLockCheck({ id, owner }: Pick<RestoreRun, "id" | "owner">, text: string): string {
+  return prefixScriptWithRunId({ id }, `gvfx_owner=${quoted(owner)}\n${text}`);
 }
 
 /**
@@ -65,7 +65,7 @@ export function withLockCheck({ id, owner }: Pick<RestoreRun, "id" | "owner">, t
  * succeeds.
  * @param who the operator's host name and the current time
  */
-export function acquireLockScript({ id, owner, takenOver }: RestoreRun, who: string): string {
+export function buildAcquireLockScript({ id, owner, takenOver }: RestoreRun, who: string): string {
   const take =
     takenOver === undefined
       ? ""
@@ -76,24 +76,24 @@ fi
   return buildNodeScript(`owner=${quoted(owner)}
 ${take}if ${takenOver === undefined ? "" : `mv "$owner/${takenOver}" "$owner/${id}" 2>/dev/null || `}problem=$(mkdir "$owner" 2>&1); then
   printf '%s\\n' ${quoted(who)} >"$owner/${id}"
-  echo ${LOCK_ACQUIRED}
+  echo ${LOCK_ACQUIRED_OUTPUT}
 else
   [ -d "$owner" ] || fail "the restore lock cannot be created on this node: $problem"
-  ${PRINT_LOCK_OWNER}
+  ${PRINT_LOCK_OWNER_SHELL}
 fi`);
 }
 
 /** Returns a script that releases the lock. It does nothing if another run has taken the lock over. */
-export function releaseLockScript({ id, owner }: RestoreRun): string {
+export function buildReleaseLockScript({ id, owner }: RestoreRun): string {
   return buildNodeScript(`if rm ${quoted(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoted(owner)}; fi`);
 }
 
 function removeRunResourcesCommands(run: string): string {
   return `docker ps --all --quiet --filter label=${CONTAINER_LABEL}=${run} | xargs -r docker rm --force >/dev/null
-rm -rf ${SECRETS_PREFIX}${run}.*`;
+rm -rf ${SECRETS_FOLDER_PREFIX}${run}.*`;
 }
 
 /** Returns a script that removes the containers and secrets of only the given runs. */
-export function cleanUpScript(runs: readonly string[]): string {
+export function buildRunCleanupScript(runs: readonly string[]): string {
   return buildNodeScript(runs.map(removeRunResourcesCommands).join("\n"));
 }

@@ -4,11 +4,11 @@
  * renames, and restarts them. A backup that cannot be restored therefore causes no downtime.
  */
 import { JOBS } from "../../../contracts/services";
-import { lockFolder, lockHeldProblem } from "./owner";
+import { restoreLockFolder, lockHeldProblem } from "./owner";
 import {
   APP_JOBS,
-  discardCommand,
-  inPlaceCommand,
+  discardOldDataCommandLine,
+  inPlaceRestoreCommandLine,
   isUnreachable,
   restoreFolder,
   type JobFacts,
@@ -47,7 +47,7 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): PlanR
   const problems = [
     ...missingProgramProblems(target),
     ...(target.owner && target.owner.run !== request.takeOver
-      ? [lockHeldProblem(target.name, lockFolder(target.volumesRoot), target.owner)]
+      ? [lockHeldProblem(target.name, restoreLockFolder(target.volumesRoot), target.owner)]
       : []),
     ...runningRestoreProblems(target),
     ...(ready ? [] : [...sourceProblems(facts, request), ...diskSpaceProblems(facts, target)]),
@@ -199,7 +199,7 @@ function diskSpaceProblems(
     : [
         {
           what: `${name} has ${formatMebibytes(freeBytes)} free at ${volumesRoot}, and this restore needs ${formatMebibytes(needed)}: it is written alongside the existing data`,
-          fix: `free disk space on ${name}; to delete what earlier restores left: ${discardCommand(gvfx, environment, name)}`,
+          fix: `free disk space on ${name}; to delete what earlier restores left: ${discardOldDataCommandLine(gvfx, environment, name)}`,
         },
       ];
 }
@@ -263,7 +263,7 @@ function alreadyRestoredProblems(
     ? [
         {
           what: `${folder} on ${target.name} already holds this restore point, verified`,
-          fix: `put it in place (${inPlaceCommand(gvfx, environment, request)}), or remove it with every other result of --beside (${discardCommand(gvfx, environment, target.name, "beside")}) and run this again`,
+          fix: `put it in place (${inPlaceRestoreCommandLine(gvfx, environment, request)}), or remove it with every other result of --beside (${discardOldDataCommandLine(gvfx, environment, target.name, "beside")}) and run this again`,
         },
       ]
     : [];
@@ -288,7 +288,7 @@ function planNotes(
   if (mode === "beside")
     list.push(
       `it stays in ${folder} on ${target.name}; to put it in place: ` +
-        `${inPlaceCommand(gvfx, environment, request)}${target.name === dataNode ? "" : `, once dataPlane.node is "${target.name}"`}`,
+        `${inPlaceRestoreCommandLine(gvfx, environment, request)}${target.name === dataNode ? "" : `, once dataPlane.node is "${target.name}"`}`,
     );
   if (mode !== "in-place") return list;
   const { replay } = request.point;
@@ -300,7 +300,7 @@ function planNotes(
   if (filled.length > 0)
     list.push(
       `the current data of ${filled.join(" and ")} on ${target.name} is kept until: ` +
-        `${discardCommand(gvfx, environment, target.name)}; to revert to it: ${gvfx} data restore --undo --confirm ${environment}`,
+        `${discardOldDataCommandLine(gvfx, environment, target.name)}; to revert to it: ${gvfx} data restore --undo --confirm ${environment}`,
     );
   list.push(
     `${JOBS.worker} and ${JOBS.api} are stopped first and stay stopped, because kill switches are restored too: ` +

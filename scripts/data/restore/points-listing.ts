@@ -13,8 +13,13 @@ import { JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
 import { repositoryFolder } from "./node-facts";
-import type { BaseBackup, BackupCatalog, StreamState } from "./ranges";
-import { resticDockerCommand, repositorySecrets, FAIL_WITH_RESTIC_ERROR, type Repository } from "./repository";
+import type { BaseBackup, BackupCatalog, BackupStreamSource } from "./ranges";
+import {
+  resticDockerCommand,
+  repositorySecrets,
+  FAIL_WITH_RESTIC_ERROR_SHELL,
+  type ResticRepository,
+} from "./repository";
 import { buildNodeScript } from "./shell";
 
 /**
@@ -27,7 +32,7 @@ const MANIFEST_CACHE_FOLDER = "manifests";
  * be trading.
  */
 const CONCURRENT_DUMPS = 4;
-export const NO_REPOSITORY = "no repository";
+export const NO_REPOSITORY_OUTPUT = "no repository";
 
 /**
  * Returns the scripts' preamble. It traps SIGPIPE so that secrets are still removed when the caller disconnects because
@@ -49,8 +54,8 @@ done`;
  * Returns a script that prints the node's time, live streams, snapshots and cached manifests. It starts restic once,
  * and takes no lock.
  */
-export function listBackupsScript(repository: Repository, volumesRoot: string): string {
-  const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY}; return; }\n${PRINT_STREAMS}`;
+export function buildListBackupsScript(repository: ResticRepository, volumesRoot: string): string {
+  const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY_OUTPUT}; return; }\n${PRINT_STREAMS}`;
   return buildNodeScript(
     `${scriptPreamble(volumesRoot)}
 echo connected
@@ -58,7 +63,7 @@ ${repository.place.kind === "local" ? local : ""}
 echo "now $(date +%s.%N)"
 if ! snapshots=$(${resticDockerCommand(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
   problem=$(cat "$secrets/errors")
-  ${FAIL_WITH_RESTIC_ERROR}
+  ${FAIL_WITH_RESTIC_ERROR_SHELL}
 fi
 printf 'snapshots %s\\n' "$snapshots"
 awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE_FOLDER}/*.json 2>/dev/null || true`,
@@ -70,7 +75,11 @@ awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); pr
  * Returns a script that prints "point ID" and the manifest for each backup, or "none ID". It caches the manifests if
  * the disk is writable.
  */
-export function manifestsScript(repository: Repository, volumesRoot: string, ids: readonly string[]): string {
+export function buildPrintManifestsScript(
+  repository: ResticRepository,
+  volumesRoot: string,
+  ids: readonly string[],
+): string {
   const dump = `cd "$(mktemp -d)"
 printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
 for id in *; do printf '%s %s\\n' "$id" "$(tr -d '\\n' <"$id")"; done
@@ -118,7 +127,7 @@ const snapshotsSchema = z
  * @param namespace selects this platform's snapshots: the backup job uses it as restic's host name
  * @throws ProblemError if restic printed no snapshot list
  */
-export function parseListing(lines: readonly string[], node: string, namespace: string): BackupListing {
+export function parseBackupListing(lines: readonly string[], node: string, namespace: string): BackupListing {
   const values = (word: string): string[] =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
   const bases: BaseBackup[] = [];
@@ -169,7 +178,7 @@ function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSc
  * Parses the output line that describes a live backup stream. A stream whose position (mark) is unreadable is skipped;
  * its snapshots remain restorable.
  */
-function parseLiveStream(line: string, node: string): StreamState[] {
+function parseLiveStream(line: string, node: string): BackupStreamSource[] {
   const [stream, base, kibibytes, mark] = line.split(" ");
   try {
     const until = new Date(streamMarkSchema.parse(JSON.parse(mark)).time);

@@ -3,13 +3,13 @@ import type { BackupManifest } from "../../../contracts/backup";
 import { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 import { runScript, SshFailure } from "../../systems/ssh";
-import type { ActionContext } from "./command";
-import { newestPoint } from "./points";
+import type { RestoreCommandContext } from "./command";
+import { findNewestRestorePoint } from "./points";
 import {
-  listBackupsScript,
-  manifestsScript,
-  NO_REPOSITORY,
-  parseListing,
+  buildListBackupsScript,
+  buildPrintManifestsScript,
+  NO_REPOSITORY_OUTPUT,
+  parseBackupListing,
   parseManifests,
   type BackupListing,
 } from "./points-listing";
@@ -23,7 +23,7 @@ const CONNECT_GRACE = Duration.ms(1_500);
  */
 const MAX_CURRENT_LAG = Duration.seconds(10);
 
-export type SourceContext = Pick<ActionContext, "env" | "access" | "signal" | "logError">;
+export type BackupSearchContext = Pick<RestoreCommandContext, "env" | "access" | "signal" | "logError">;
 
 export interface LocatedBackups extends BackupListing {
   readonly source: RepositorySource;
@@ -50,7 +50,7 @@ interface NodeFailure {
  * @throws Error if no repository can be read
  */
 export async function findBackups(
-  context: SourceContext,
+  context: BackupSearchContext,
   from: string,
   inspected?: NodeInspection,
 ): Promise<LocatedBackups> {
@@ -93,7 +93,7 @@ export async function findBackups(
 }
 
 function newestRecoveryTime(listing: BackupListing): number {
-  const point = newestPoint(listing);
+  const point = findNewestRestorePoint(listing);
   return point ? +recoveryTime(point) : 0;
 }
 
@@ -102,7 +102,7 @@ const hasCurrentBackups = (listing: BackupListing): boolean =>
 
 /** Lists the backups on all nodes in parallel, and disconnects from nodes whose response is no longer needed. */
 async function listBackupsOnNodes(
-  context: SourceContext,
+  context: BackupSearchContext,
   nodes: readonly string[],
   s3: boolean,
   dropSlowNodes: boolean,
@@ -118,7 +118,7 @@ async function listBackupsOnNodes(
     attempts.map(async (attempt) => {
       const { node, hangUp } = attempt;
       const source: RepositorySource = s3 ? { kind: "s3" } : { kind: "local", node };
-      const text = listBackupsScript(await context.access.repository(source), volumesRootOf(context, node));
+      const text = buildListBackupsScript(await context.access.repository(source), volumesRootOf(context, node));
       const timer = setTimeout(() => {
         attempt.late = dropSlowNodes;
         dropLate();
@@ -126,8 +126,8 @@ async function listBackupsOnNodes(
       try {
         const signal = AbortSignal.any([context.signal, unneeded.signal, hangUp.signal]);
         const lines = await runListingScript({ ...context, signal }, node, text, () => void (attempt.connected = true));
-        if (lines.includes(NO_REPOSITORY)) return;
-        const listing = parseListing(lines, node, context.env.nomad.namespace);
+        if (lines.includes(NO_REPOSITORY_OUTPUT)) return;
+        const listing = parseBackupListing(lines, node, context.env.nomad.namespace);
         found.push({ ...listing, source, node });
         if (s3 || hasCurrentBackups(listing)) unneeded.abort();
         dropLate();
@@ -147,7 +147,7 @@ async function listBackupsOnNodes(
  * repository.
  */
 export async function readManifests(
-  context: SourceContext,
+  context: BackupSearchContext,
   { source, node, bases, cached }: LocatedBackups,
   points: readonly { readonly id: string }[],
 ): Promise<ReadonlyMap<string, BackupManifest | null>> {
@@ -155,15 +155,19 @@ export async function readManifests(
   const known = new Map(points.map(({ id }) => [id, cached.get(id) ?? cached.get(originalOf(id)) ?? null]));
   const missing = [...known.keys()].filter((id) => !known.get(id));
   if (missing.length === 0) return known;
-  const text = manifestsScript(await context.access.repository(source), volumesRootOf(context, node), missing);
+  const text = buildPrintManifestsScript(
+    await context.access.repository(source),
+    volumesRootOf(context, node),
+    missing,
+  );
   return new Map([...known, ...parseManifests(await runListingScript(context, node, text))]);
 }
 
-const volumesRootOf = ({ env }: SourceContext, node: string): string =>
+const volumesRootOf = ({ env }: BackupSearchContext, node: string): string =>
   env.nodes.find(({ name }) => name === node)!.volumesRoot;
 
 async function runListingScript(
-  { access, signal }: SourceContext,
+  { access, signal }: BackupSearchContext,
   node: string,
   text: string,
   onLine?: () => void,

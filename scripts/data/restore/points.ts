@@ -2,15 +2,15 @@
 import { ProblemError } from "../../../contracts/problem";
 import {
   formatRange,
-  listSpans,
+  listReplaySpans,
   recoverableRanges,
   type BaseBackup,
   type BackupCatalog,
-  type ReplaySpan,
+  type WalReplaySpan,
 } from "./ranges";
-import { recoveryTime, shortId, type RestorePoint } from "./types";
+import { recoveryTime, shortSnapshotId, type RestorePoint } from "./types";
 
-export interface PointSelector {
+export interface RestorePointSelector {
   /** Selects the newest recovery point at or before this time. */
   readonly at?: Date;
   /** Selects exactly this time. */
@@ -20,7 +20,7 @@ export interface PointSelector {
 }
 
 const baseOnlyPoint = ({ id, time }: BaseBackup): RestorePoint => ({ id, time });
-const replayPoint = ({ base, state }: ReplaySpan, to: Date): RestorePoint => ({
+const replayPoint = ({ base, state }: WalReplaySpan, to: Date): RestorePoint => ({
   ...baseOnlyPoint(base),
   replay: { ...state, to },
 });
@@ -30,8 +30,8 @@ const replayPoint = ({ base, state }: ReplaySpan, to: Date): RestorePoint => ({
  * stream, the least WAL to replay, a snapshot over the live folder (which a backup run may trim), and the least data to
  * fetch.
  */
-function findSpan(spans: readonly ReplaySpan[], time: Date): ReplaySpan | undefined {
-  const isLive = ({ state }: ReplaySpan): number => Number(state.source.kind === "live");
+function findSpan(spans: readonly WalReplaySpan[], time: Date): WalReplaySpan | undefined {
+  const isLive = ({ state }: WalReplaySpan): number => Number(state.source.kind === "live");
   return spans
     .filter(({ from, until }) => from <= time && time <= until)
     .sort(
@@ -48,8 +48,8 @@ function findSpan(spans: readonly ReplaySpan[], time: Date): ReplaySpan | undefi
  * @param at ignore points after this time.
  * @default no limit
  */
-export function newestPoint(catalog: BackupCatalog, at?: Date): RestorePoint | undefined {
-  const spans = listSpans(catalog);
+export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): RestorePoint | undefined {
+  const spans = listReplaySpans(catalog);
   const limit = at?.getTime() ?? Infinity;
   const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
   // Compare a base backup by its earliest recoverable time (`link.from`), if known. Its snapshot's time is when it was
@@ -66,9 +66,9 @@ export function newestPoint(catalog: BackupCatalog, at?: Date): RestorePoint | u
  * @param namespace the backup job's Nomad namespace, for messages
  * @throws ProblemError that says what can be restored instead
  */
-export function choosePoint(
+export function chooseRestorePoint(
   catalog: BackupCatalog,
-  { at, to, snapshot }: PointSelector,
+  { at, to, snapshot }: RestorePointSelector,
   list: string,
   namespace: string,
 ): RestorePoint {
@@ -81,11 +81,11 @@ export function choosePoint(
         `look at the job: nomad job status -namespace ${namespace} gvfx-backup; an older repository may be at another place: --from`,
     );
   const [newest, oldest] = [bases[0], bases.at(-1)!];
-  const extent = `the backups go from ${oldest.time.toISOString()} (${shortId(oldest)}) to ${newest.time.toISOString()} (${shortId(newest)}); see all: ${list} --all`;
-  const spans = listSpans(catalog);
+  const extent = `the backups go from ${oldest.time.toISOString()} (${shortSnapshotId(oldest)}) to ${newest.time.toISOString()} (${shortSnapshotId(newest)}); see all: ${list} --all`;
+  const spans = listReplaySpans(catalog);
   if (snapshot === undefined) {
     if (to) return requireReplayPoint(to, spans, catalog, list);
-    const point = newestPoint(catalog, at);
+    const point = findNewestRestorePoint(catalog, at);
     if (point) return point;
     throw new ProblemError(
       "no-backup-so-old",
@@ -93,14 +93,14 @@ export function choosePoint(
       `no backup is as old as ${at?.toISOString()}; ${extent}`,
     );
   }
-  const stored = ({ state: { source } }: ReplaySpan): string[] => (source.kind === "snapshot" ? [source.id] : []);
+  const stored = ({ state: { source } }: WalReplaySpan): string[] => (source.kind === "snapshot" ? [source.id] : []);
   const found = [...new Set([...bases.map(({ id }) => id), ...spans.flatMap(stored)])].filter((id) =>
     id.startsWith(snapshot),
   );
   if (found.length === 0)
     throw new ProblemError("no-such-backup", { snapshot, oldest, newest }, `there is no backup ${snapshot}; ${extent}`);
   if (found.length > 1) {
-    const ids = found.map((id) => shortId({ id }));
+    const ids = found.map((id) => shortSnapshotId({ id }));
     throw new ProblemError(
       "ambiguous-backup",
       { found: ids },
@@ -115,7 +115,7 @@ export function choosePoint(
 
 function requireReplayPoint(
   to: Date,
-  spans: readonly ReplaySpan[],
+  spans: readonly WalReplaySpan[],
   catalog: BackupCatalog,
   list: string,
   snapshot?: string,
@@ -124,8 +124,8 @@ function requireReplayPoint(
   if (span) return replayPoint(span, to);
   const ranges = recoverableRanges(catalog);
   const time = to.toISOString();
-  const before = newestPoint(catalog, to);
-  const [why, fix] = findSpan(listSpans(catalog), to)
+  const before = findNewestRestorePoint(catalog, to);
+  const [why, fix] = findSpan(listReplaySpans(catalog), to)
     ? [`cannot be reached from snapshot ${snapshot}`, "leave out --snapshot"]
     : [
         ranges.some(({ until }) => until < to) && ranges.some(({ from }) => from > to)

@@ -2,19 +2,19 @@
 import type { Duration } from "../../../contracts/units";
 import { Interrupted } from "../../command/errors";
 import type { Progress } from "../../command/progress";
-import type { EndState, Locks } from "../../procedure/lock-lifetime";
+import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lock-lifetime";
 import { createBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
-import { adviseAfterFailure, STEPS_BEFORE_SWAP, adviseBeforeTrading } from "./advice";
-import { findDanglingReferences, serverProblems, type Fingerprint } from "./fingerprint";
+import { describeRestoreFailure, STEPS_BEFORE_SWAP, listStepsBeforeTrading } from "./advice";
+import { findDanglingReferences, findRestoredServerProblems, type DatabaseFingerprint } from "./fingerprint";
 import {
   VerificationFailed,
   type FilesVerification,
   type RestoreOperations,
   type StreamVerification,
 } from "./operations";
-import { inPlaceCommand, type RestorePlan, type RestoreStep } from "./types";
+import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "./types";
 
 /** Id of the claim that an in-place restore takes. It is constant, because there is only one data plane to restore. */
 export const RESTORE_CLAIM_ID = "restore";
@@ -22,7 +22,7 @@ export const RESTORE_CLAIM_ID = "restore";
  * End state once the volumes are consistent. The data plane may be deployed, but not the app, which would start the
  * worker.
  */
-export const VOLUMES_CONSISTENT_STATE: EndState = { state: "half-done", deployable: ["data-plane"] };
+export const VOLUMES_CONSISTENT_STATE: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
 
 export interface StepRecord {
   readonly step: string;
@@ -36,7 +36,7 @@ export interface RestoreResult {
   readonly steps: readonly StepRecord[];
   readonly files: FilesVerification | undefined;
   readonly stream?: StreamVerification;
-  readonly fingerprint: Fingerprint | undefined;
+  readonly fingerprint: DatabaseFingerprint | undefined;
   /** Every mismatch that the verification found. */
   readonly problems: readonly string[];
   /** Message of the error that ended the restore, if any. */
@@ -47,7 +47,7 @@ export interface RestoreResult {
   readonly halfDone: boolean;
 }
 
-export interface RestoreRunOptions extends Pick<Locks, "mutex" | "claim"> {
+export interface RestoreRunOptions extends Pick<ProcedureLockOptions, "mutex" | "claim"> {
   readonly progress: Progress;
   readonly signal?: AbortSignal;
   /** Name of Convex's database. */
@@ -108,7 +108,7 @@ export async function runRestore(
   const deploy = reached("start-jobs")
     ? []
     : [`to start the data plane on ${request.target}: ${gvfx} deploy data-plane --alone`];
-  const next = request.mode === "in-place" ? [...deploy, ...adviseBeforeTrading(environment, gvfx)] : [];
+  const next = request.mode === "in-place" ? [...deploy, ...listStepsBeforeTrading(environment, gvfx)] : [];
   return { outcome: "done", steps: records, ...found, error: undefined, next, halfDone: isHalfDone(), ...failure };
 
   async function recover(step: RestoreStep["kind"], error: Error): Promise<void> {
@@ -131,9 +131,9 @@ export async function runRestore(
       next: restarted
         ? [
             "nothing was renamed; the stopped jobs are running again on the unchanged data",
-            `to try again: ${inPlaceCommand(gvfx, environment, request)}`,
+            `to try again: ${inPlaceRestoreCommandLine(gvfx, environment, request)}`,
           ]
-        : adviseAfterFailure(plan, step, reached("stop-jobs"), gvfx),
+        : describeRestoreFailure(plan, step, reached("stop-jobs"), gvfx),
     };
   }
 }
@@ -159,7 +159,7 @@ function defineSteps(
 interface VerificationResults {
   files: FilesVerification | undefined;
   stream?: StreamVerification;
-  fingerprint: Fingerprint | undefined;
+  fingerprint: DatabaseFingerprint | undefined;
   problems: string[];
 }
 
@@ -201,7 +201,7 @@ async function performStep(
       found.fingerprint = await operations.verifyDatabase(found.stream);
       const { version, tables, convex } = found.fingerprint;
       return proven(
-        serverProblems(found.fingerprint, found.files!.manifest, convexDatabase),
+        findRestoredServerProblems(found.fingerprint, found.files!.manifest, convexDatabase),
         `Postgres ${version}, ${tables.length} tables, ${convex.length} of Convex with ${sum(convex.map(({ rows }) => rows))} documents`,
       );
     }

@@ -1,5 +1,5 @@
 /** Pure functions that compute the time ranges recoverable from a repository and the live streams. */
-import type { Replay, RestorePoint } from "./types";
+import type { BackupStreamReplay, RestorePoint } from "./types";
 
 export interface BaseBackup extends RestorePoint {
   /** Id of the snapshot that this one is a copy of. */
@@ -15,12 +15,12 @@ export interface BaseBackup extends RestorePoint {
  * A source of streamed WAL and objects: a restic snapshot, or the live folder on a node. It holds every change from the
  * base backup with run id `base` up to `until`.
  */
-export type StreamState = Omit<Replay, "to">;
+export type BackupStreamSource = Omit<BackupStreamReplay, "to">;
 
 export interface BackupCatalog {
   /** Base backups, newest first. */
   readonly bases: readonly BaseBackup[];
-  readonly streams: readonly StreamState[];
+  readonly streams: readonly BackupStreamSource[];
 }
 
 /** Every time from `from` to `until`, both included, can be restored. */
@@ -31,9 +31,9 @@ export interface RecoverableRange {
 }
 
 /** The time range recoverable from one base backup plus one snapshot or live folder of its stream. */
-export interface ReplaySpan extends RecoverableRange {
+export interface WalReplaySpan extends RecoverableRange {
   readonly base: BaseBackup;
-  readonly state: StreamState;
+  readonly state: BackupStreamSource;
 }
 
 /**
@@ -41,7 +41,7 @@ export interface ReplaySpan extends RecoverableRange {
  * backup at which it starts, and one for each later base backup that it covers. It yields none if its starting base
  * backup is missing.
  */
-export function listSpans({ bases, streams }: BackupCatalog): ReplaySpan[] {
+export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpan[] {
   const linked = bases.flatMap((base) => (base.link ? [{ base, ...base.link }] : []));
   return streams.flatMap((state) => {
     const { stream, until } = state;
@@ -64,7 +64,7 @@ export function listSpans({ bases, streams }: BackupCatalog): ReplaySpan[] {
  * Returns the id of a backup stream's newest restic snapshot, from which a restore takes the cluster snapshots. The
  * stream's live folder has no cluster snapshots, and those in the base backup may be a day old.
  */
-function newestSnapshot(streams: readonly StreamState[], of: string): string | undefined {
+function newestSnapshot(streams: readonly BackupStreamSource[], of: string): string | undefined {
   return streams
     .filter(({ stream }) => stream === of)
     .sort((a, b) => +b.until - +a.until)
@@ -77,7 +77,7 @@ function newestSnapshot(streams: readonly StreamState[], of: string): string | u
  */
 export function recoverableRanges(catalog: BackupCatalog): RecoverableRange[] {
   const ranges: RecoverableRange[] = [];
-  for (const { stream, from, until } of listSpans(catalog).sort((a, b) => +a.from - +b.from)) {
+  for (const { stream, from, until } of listReplaySpans(catalog).sort((a, b) => +a.from - +b.from)) {
     const at = ranges.findIndex((range) => range.stream === stream && from <= range.until);
     if (at < 0) ranges.push({ stream, from, until });
     else if (until > ranges[at].until) ranges[at] = { ...ranges[at], until };

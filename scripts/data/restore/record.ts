@@ -8,7 +8,7 @@ import { parseBackupManifest } from "../../../contracts/backup";
 import { isUnreachable, restoreName, type NodeFacts, type RestoreRecord, type UnreachableNode } from "./types";
 
 /** Subfolder of a verified restore that holds the record and the backup's files other than the volumes. */
-export const RECORD_FOLDER = "backup";
+export const RESTORE_RECORD_FOLDER = "backup";
 const POINT_FILE = "point.json";
 
 /**
@@ -42,16 +42,19 @@ const pointSchema = z.object({
 });
 
 /** Returns shell code that records which backup a restore's folder holds. */
-export function writeRecordCommand(folder: string, { point, from }: Pick<RestoreRecord, "point" | "from">): string {
+export function buildWriteRecordCommand(
+  folder: string,
+  { point, from }: Pick<RestoreRecord, "point" | "from">,
+): string {
   const content: z.output<typeof pointSchema> = { id: point.id, time: point.time, replay: point.replay, from };
-  return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RECORD_FOLDER}/${POINT_FILE}`)}`;
+  return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/${POINT_FILE}`)}`;
 }
 
 /**
  * Shell code that prints "record FOLDER POINT MANIFEST" for $folder, with both files in base64. Prints nothing if
  * either is missing.
  */
-export const PRINT_RECORD = `if [ -f "$folder/${RECORD_FOLDER}/${POINT_FILE}" ] && [ -f "$folder/${RECORD_FOLDER}/manifest.json" ]; then echo "record $folder $(base64 -w 0 <"$folder/${RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 <"$folder/${RECORD_FOLDER}/manifest.json")"; fi`;
+export const PRINT_RESTORE_RECORD_SHELL = `if [ -f "$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}" ] && [ -f "$folder/${RESTORE_RECORD_FOLDER}/manifest.json" ]; then echo "record $folder $(base64 -w 0 <"$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 <"$folder/${RESTORE_RECORD_FOLDER}/manifest.json")"; fi`;
 
 /**
  * Parses a record that PRINT_RESTORE_RECORD_SHELL printed.
@@ -59,7 +62,7 @@ export const PRINT_RECORD = `if [ -f "$folder/${RECORD_FOLDER}/${POINT_FILE}" ] 
  * @param printed the text after the folder on the "record" line
  * @returns undefined if the record is unreadable or does not match the name. The caller then reads the repository
  */
-export function parseRecord(name: string, printed: string | undefined): RestoreRecord | undefined {
+export function parseRestoreRecord(name: string, printed: string | undefined): RestoreRecord | undefined {
   const [point, manifest] = (printed ?? "").split(" ").map((part) => Buffer.from(part, "base64").toString("utf8"));
   try {
     const { from, ...recorded } = pointSchema.parse(JSON.parse(point));
@@ -72,7 +75,7 @@ export function parseRecord(name: string, printed: string | undefined): RestoreR
 }
 
 /** Returns the records of the verified restores on a node. */
-export function verifiedRecordsOnNode(
+export function listVerifiedRestoreRecords(
   nodes: readonly (NodeFacts | UnreachableNode)[],
   name: string,
 ): readonly RestoreRecord[] {
@@ -86,7 +89,7 @@ export function verifiedRecordsOnNode(
  * @param time the target time; undefined means the base backup alone
  * @returns undefined if the repository must be read instead, as it must to find the newest backup
  */
-export function chooseRecord(
+export function findRestoreRecord(
   records: readonly RestoreRecord[],
   snapshot: string | undefined,
   time?: Date,

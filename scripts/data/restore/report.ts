@@ -4,8 +4,8 @@ import type { Environment } from "../../../environments/schema";
 import type { TableFingerprint } from "./fingerprint";
 import { summarizeBuckets } from "./object-overlay";
 import type { RestoreResult, StepRecord } from "./procedure";
-import type { Replay, RestoreMode, RestorePlan } from "./types";
-import type { Commit } from "./wal-replay";
+import type { BackupStreamReplay, RestoreMode, RestorePlan } from "./types";
+import type { WalCommit } from "./wal-replay";
 
 /** Allowance for scheduling and image pulls between a backup's due time and its start. */
 const START_DELAY_ALLOWANCE_SECONDS = 60;
@@ -31,7 +31,7 @@ export interface RestoreReport {
      * The last replayed commit. Absent if nothing was committed since the base backup began, or an earlier run verified
      * the data.
      */
-    readonly lastCommit?: Commit;
+    readonly lastCommit?: WalCommit;
   };
   /** Age of the recovery point when the restore began: the measured RPO. */
   readonly recoveryPointAgeSeconds: number | undefined;
@@ -63,7 +63,7 @@ export interface RestoreReport {
   readonly next: readonly string[];
 }
 
-export function restoreReport(
+export function buildRestoreReport(
   env: Pick<Environment, "name" | "dataPlane">,
   plan: RestorePlan,
   execution: RestoreResult,
@@ -129,7 +129,7 @@ export function restoreReport(
 function maxRecoveryPointAge(
   { dataPlane: { backup } }: Pick<Environment, "dataPlane">,
   { startedAt, finishedAt }: BackupManifest,
-  replay: Replay | undefined,
+  replay: BackupStreamReplay | undefined,
 ): number | undefined {
   if (replay && replay.to < replay.until) return undefined;
   if (replay?.source.kind === "live") return backup.maxLag.seconds + START_DELAY_ALLOWANCE_SECONDS;

@@ -4,10 +4,10 @@ import { quoted } from "../../../contracts/shell";
 import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
-import { envFile, RUN_LABEL_OPTION, type SecretFiles } from "./shell";
+import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, type SecretFiles } from "./shell";
 
 /** The location, credentials and image needed to open a restic repository on a node. */
-export interface Repository {
+export interface ResticRepository {
   /** Reference of restic's image. */
   readonly image: string;
   /** The repository's encryption key, from the secret store. */
@@ -30,11 +30,16 @@ export interface Repository {
  */
 const LOCK_WAIT_SECONDS = 60;
 
-export function repositorySecrets({ key, place }: Repository): SecretFiles {
+export function repositorySecrets({ key, place }: ResticRepository): SecretFiles {
   return {
     key,
     ...(place.kind === "s3"
-      ? { env: envFile({ AWS_ACCESS_KEY_ID: place.accessKeyId, AWS_SECRET_ACCESS_KEY: place.secretAccessKey }) }
+      ? {
+          env: formatDockerEnvFile({
+            AWS_ACCESS_KEY_ID: place.accessKeyId,
+            AWS_SECRET_ACCESS_KEY: place.secretAccessKey,
+          }),
+        }
       : {}),
   };
 }
@@ -43,16 +48,16 @@ export function repositorySecrets({ key, place }: Repository): SecretFiles {
  * Returns a `docker run` command for restic's image, configured for the repository. The caller appends the program's
  * arguments.
  */
-export function resticDockerCommand({ image, place }: Repository, entrypoint: string, mount = ""): string {
+export function resticDockerCommand({ image, place }: ResticRepository, entrypoint: string, mount = ""): string {
   const at =
     place.kind === "local"
       ? `--network none --volume ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)}:${BACKUP_MOUNT} --env RESTIC_REPOSITORY=${LOCAL_REPOSITORY}`
       : `--env-file "$secrets/env" --env AWS_DEFAULT_REGION=${quoted(place.region)} --env RESTIC_REPOSITORY=${quoted(place.repository)}`;
-  return `docker run --rm --log-driver none ${RUN_LABEL_OPTION} --volume "$secrets":/run/gvfx:ro --env RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`;
+  return `docker run --rm --log-driver none ${DOCKER_RUN_LABEL_OPTION} --volume "$secrets":/run/gvfx:ro --env RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`;
 }
 
 /** Shell code that fails the script with an explanation of restic's error. Requires the error in $problem. */
-export const FAIL_WITH_RESTIC_ERROR = `case $problem in
+export const FAIL_WITH_RESTIC_ERROR_SHELL = `case $problem in
     *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was created with another key. Fix: use that key, from the history of ops/backup (docs/guides/secrets.md)" ;;
     *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;
   esac`;
@@ -66,7 +71,7 @@ export const FAIL_WITH_RESTIC_ERROR = `case $problem in
  * held lock on standard output, which may carry an archive. The lab's restic has no --retry-lock.
  * @param mount additional arguments for docker run
  */
-export function openRepositoryCommands(repository: Repository, mount = ""): string {
+export function buildOpenRepositoryCommands(repository: ResticRepository, mount = ""): string {
   const { place } = repository;
   // On a read-only disk, restic keeps retrying its lock instead of failing.
   const writable =
@@ -76,6 +81,6 @@ export function openRepositoryCommands(repository: Repository, mount = ""): stri
     IS_WRITABLE: writable,
     LOCK_WAIT_SECONDS,
     IMAGE: quoted(repository.image),
-    FAIL_WITH_RESTIC_ERROR,
+    FAIL_WITH_RESTIC_ERROR: FAIL_WITH_RESTIC_ERROR_SHELL,
   });
 }

@@ -7,14 +7,14 @@ import type { Connection } from "../../systems/connection";
 import { readSecretValue } from "../../systems/secrets";
 import type { SshTarget } from "../../systems/ssh";
 import { withoutCredentials } from "../../systems/credentials";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import { readImageLock } from "../../../environments/files";
 import { imageLockPath } from "../../systems/image-lock";
 import { gvfxInvocation } from "../../command/invocation";
 import type { TradingState } from "../../trading/state";
 import { haltRestoredApp } from "./halt";
-import { NomadDataJobs, type DataJobControl } from "./jobs";
-import type { Repository } from "./repository";
+import { NomadDataJobControl, type DataJobControl } from "./jobs";
+import type { ResticRepository } from "./repository";
 import type { RepositorySource } from "./types";
 
 /** Images that a restore runs. */
@@ -29,17 +29,17 @@ export interface RestoreAccess {
    * Returns the location and credentials of a backup repository.
    * @throws Error that names a missing secret and where to store it
    */
-  repository(from: RepositorySource): Promise<Repository>;
+  repository(from: RepositorySource): Promise<ResticRepository>;
   objectstore(): Promise<{ readonly rootUser: string; readonly rootPassword: string }>;
   /** Returns a client that stops and starts the Nomad jobs. @throws Error if there is no Nomad token */
   jobs(): DataJobControl;
   /** Halts trading through both the kill switch and the gateways, without using the app's API. */
   haltTrading(now: Date): Promise<TradingState>;
   /** Environment variables for the ssh process, with all credentials removed. */
-  readonly sshVariables: Variables;
+  readonly sshVariables: ProcessEnvVariables;
 }
 
-export function restoreAccess(connection: Connection): RestoreAccess {
+export function createRestoreAccess(connection: Connection): RestoreAccess {
   const { env } = connection;
   const images = loadPinnedImages(env);
   const secret = (field: string): Promise<string> => readSecretValue(connection, field);
@@ -77,7 +77,7 @@ export function restoreAccess(connection: Connection): RestoreAccess {
       rootUser: await secret("MINIO_ROOT_USER"),
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
-    jobs: () => new NomadDataJobs(connection.nomad("operator"), gvfxInvocation(env.name)),
+    jobs: () => new NomadDataJobControl(connection.nomad("operator"), gvfxInvocation(env.name)),
     haltTrading: (now) => haltRestoredApp(connection, now),
     sshVariables: Object.fromEntries(
       Object.entries(withoutCredentials(connection.variables)).filter(

@@ -5,23 +5,23 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
 import { EXIT } from "../../command/exit-codes";
-import { claimOrConfirm } from "../../procedure/open-claims";
+import { takeClaimOrConfirmSkip } from "../../procedure/open-claims";
 import { createRestoreRun } from "./owner-mutex";
-import type { ActionContext } from "./command";
+import type { RestoreCommandContext } from "./command";
 import { RESTORE_CLAIM_ID, runRestore } from "./procedure";
 import { maxRestoreDowntime, type DataJobControl } from "./jobs";
 import { inspectJobs, inspectNodes } from "./inspection";
-import { parseTimeOrAge, parseRecoveryTime, type Destination } from "./time-options";
+import { parseTimeOrAge, parseRecoveryTime, type TargetNodeAndTime } from "./time-options";
 import { planRestore } from "./plan";
-import { choosePoint, type PointSelector } from "./points";
+import { chooseRestorePoint, type RestorePointSelector } from "./points";
 import { findBackups, readManifests } from "./points-source";
-import { chooseRecord, verifiedRecordsOnNode } from "./record";
-import { isRecoveryPointTooOld, restoreReport, type RestoreReport } from "./report";
-import { sshOperations } from "./ssh-operations";
+import { findRestoreRecord, listVerifiedRestoreRecords } from "./record";
+import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";
+import { createSshRestoreOperations } from "./ssh-operations";
 import { formatFileTimestamp } from "./swap";
 import { formatPlan, formatProblems, formatReport } from "./text";
 import {
-  inPlaceCommand,
+  inPlaceRestoreCommandLine,
   recoveryTime,
   type NodeFacts,
   type RepositorySource,
@@ -32,7 +32,7 @@ import {
   type UnreachableNode,
 } from "./types";
 
-export interface RestoreOptions extends Destination {
+export interface RestoreOptions extends TargetNodeAndTime {
   readonly at?: string;
   readonly snapshot?: string;
   readonly from: string;
@@ -49,7 +49,7 @@ export interface RestoreOptions extends Destination {
   readonly json: boolean;
 }
 
-export async function restoreAction(context: ActionContext, options: RestoreOptions): Promise<number> {
+export async function runRestoreCommand(context: RestoreCommandContext, options: RestoreOptions): Promise<number> {
   const { env, access, json, write, logError, gvfx, now } = context;
   const startedAt = now();
   const prepared = await inspectAndPlan(context, options, startedAt);
@@ -68,7 +68,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     logError(
       `This replaces the data of "${env.name}" with that of ${recoveryTime(plan.request.point).toISOString()}. ` +
         `Nothing was changed; to proceed: ` +
-        `${inPlaceCommand(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
+        `${inPlaceRestoreCommandLine(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
     );
     return 1;
   }
@@ -78,7 +78,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     ? { repository: await access.repository(plan.request.from), objectstore: await access.objectstore() }
     : undefined;
   const { run, mutex } = createRestoreRun(context, plan.request.target, options.takeOver);
-  const operations = sshOperations({
+  const operations = createSshRestoreOperations({
     env,
     images: access.images,
     plan,
@@ -93,7 +93,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
   const execution = await runRestore(plan, operations, {
     mutex,
     async claim() {
-      const claim = jobs && (await claimOrConfirm(context, "restore", RESTORE_CLAIM_ID));
+      const claim = jobs && (await takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID));
       context.markChanged();
       return claim;
     },
@@ -104,7 +104,7 @@ export async function restoreAction(context: ActionContext, options: RestoreOpti
     gvfx,
     downtime: (stopped) => maxRestoreDowntime(env, stopped),
   });
-  const report = restoreReport(env, plan, execution, startedAt, now());
+  const report = buildRestoreReport(env, plan, execution, startedAt, now());
   const files = writeReport(context.reports, report, startedAt);
   write(json ? JSON.stringify(report, null, 2) : formatReport(report, files));
   if (execution.outcome === "interrupted") return EXIT.interrupted;
@@ -116,7 +116,11 @@ type PreparedRestore =
   | { readonly plan: RestorePlan; readonly bytes: number }
   | { readonly problems: readonly { readonly what: string; readonly fix: string }[] };
 
-async function inspectAndPlan(context: ActionContext, options: RestoreOptions, now: Date): Promise<PreparedRestore> {
+async function inspectAndPlan(
+  context: RestoreCommandContext,
+  options: RestoreOptions,
+  now: Date,
+): Promise<PreparedRestore> {
   const { env, access, signal, progress, gvfx } = context;
   const mode: RestoreMode = options.inPlace ? "in-place" : options.rehearse ? "rehearse" : "beside";
   const selector = parseSelector(options, now, gvfx);
@@ -126,15 +130,15 @@ async function inspectAndPlan(context: ActionContext, options: RestoreOptions, n
     mode === "in-place" ? inspectJobs(access, signal) : undefined,
   ]);
   const destination = options.to ?? env.dataPlane.node;
-  const proven = mode === "in-place" ? verifiedRecordsOnNode(nodes, destination) : [];
+  const proven = mode === "in-place" ? listVerifiedRestoreRecords(nodes, destination) : [];
   const { point, from, manifest } =
-    chooseRecord(proven, selector.snapshot, selector.to) ??
+    findRestoreRecord(proven, selector.snapshot, selector.to) ??
     (await choosePointFromRepository(context, nodes, selector, options.from, destination).catch((error: unknown) => {
       if (signal.aborted || proven.length === 0 || isUnrecoverableTimeError(error)) throw error;
       throw new Error(
         `${error instanceof Error ? error.message : String(error)}; ` +
           `the verified restore on ${destination} needs no repository: ` +
-          `${proven.map((record) => inPlaceCommand(gvfx, env.name, { ...record, target: destination })).join(", or ")}`,
+          `${proven.map((record) => inPlaceRestoreCommandLine(gvfx, env.name, { ...record, target: destination })).join(", or ")}`,
         { cause: error },
       );
     }));
@@ -174,7 +178,7 @@ function chooseTargetNode(
  * Parses the options that select a recovery point, before any connection is made.
  * @throws Error for an invalid time or id
  */
-function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx: string): PointSelector {
+function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx: string): RestorePointSelector {
   if (snapshot !== undefined && !/^[0-9a-f]{4,64}$/.test(snapshot))
     throw new Error(
       `--snapshot ${snapshot} is not a restore point id: give at least four of its hex digits; see: ${gvfx} data backups`,
@@ -194,15 +198,15 @@ const isUnrecoverableTimeError = (error: unknown): boolean =>
  * @throws Error that lists the available backups, or says why none can be read
  */
 async function choosePointFromRepository(
-  context: ActionContext,
+  context: RestoreCommandContext,
   nodes: readonly (NodeFacts | UnreachableNode)[],
-  selector: PointSelector,
+  selector: RestorePointSelector,
   place: string,
   destination: string,
 ): Promise<RestoreRecord> {
   const { env, gvfx } = context;
   const backups = await findBackups(context, place, { nodes, destination });
-  const point = choosePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
+  const point = chooseRestorePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
   const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(

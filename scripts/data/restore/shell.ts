@@ -10,8 +10,8 @@ export type SecretFiles = Readonly<Record<string, string>>;
 /**
  * Path prefix of a run's secrets folder; the run's id is appended. It is on tmpfs, so that secrets never reach a disk.
  */
-export const SECRETS_PREFIX = "/dev/shm/gvfx-restore.";
-const CREATE_SECRETS_FOLDER = `secrets=$(mktemp -d "${SECRETS_PREFIX}$gvfx_run.XXXXXX") || fail "there is no /dev/shm on this node, where secrets are kept temporarily"`;
+export const SECRETS_FOLDER_PREFIX = "/dev/shm/gvfx-restore.";
+const CREATE_SECRETS_FOLDER = `secrets=$(mktemp -d "${SECRETS_FOLDER_PREFIX}$gvfx_run.XXXXXX") || fail "there is no /dev/shm on this node, where secrets are kept temporarily"`;
 
 /** Here-document delimiter that cannot occur in base64 text. */
 const SECRET_DELIMITER = "GVFX_END_OF_SECRET";
@@ -48,7 +48,7 @@ function writeSecretCommand(name: string, content: string): string {
  * Formats variables as a Docker env-file.
  * @throws Error if a value contains a newline, which the format cannot represent
  */
-export function envFile(values: Readonly<Record<string, string>>): string {
+export function formatDockerEnvFile(values: Readonly<Record<string, string>>): string {
   return Object.entries(values)
     .map(([name, value]) => {
       if (/[\r\n]/.test(value))
@@ -63,4 +63,4 @@ export function envFile(values: Readonly<Record<string, string>>): string {
 /** Label of every container that a restore starts, with the run's id as the value. */
 export const CONTAINER_LABEL = "gvfx.restore";
 /** The `docker run` option that labels a container with the current run's id. */
-export const RUN_LABEL_OPTION = `--label ${CONTAINER_LABEL}="$gvfx_run"`;
+export const DOCKER_RUN_LABEL_OPTION = `--label ${CONTAINER_LABEL}="$gvfx_run"`;

@@ -12,47 +12,52 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { settleAll } from "../../command/settle";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
 import { streamBetweenNodes } from "../../systems/ssh-stream";
-import { verifyDatabaseScript, REFUSED_PREFIX } from "./database";
+import { buildVerifyDatabaseScript, POSTGRES_REFUSAL_PREFIX } from "./database";
 import {
-  dumpSnapshotScript,
-  archiveLiveStreamScript,
-  prepareFolderCommands,
-  replayRoot,
-  restoreSnapshotScript,
-  streamFolder,
-  unpackCommand,
-  type SnapshotPart,
+  buildDumpSnapshotScript,
+  buildArchiveLiveStreamScript,
+  buildPrepareFolderCommands,
+  streamExtractionFolder,
+  buildRestoreSnapshotScript,
+  fetchedStreamFolder,
+  buildUntarCommand,
+  type ResticSnapshotPath,
 } from "./fetch";
 import {
-  hashFilesScript,
-  inventoryProblems,
-  manifestAlgorithm,
-  objectProblems,
+  buildHashFilesScript,
+  findInventoryProblems,
+  parseManifestHashAlgorithm,
+  findRestoredObjectProblems,
   parseHashes,
-  parseInventory,
-  postgresProblems,
-  readFileScript,
+  parseObjectInventory,
+  findPostgresFileProblems,
+  buildReadFileScript,
   extractedBackupFolder,
   type HashedFolder,
 } from "./files";
 import { parseFingerprint } from "./fingerprint";
-import { startInTiers, stopInTiers, jobStopTimeout, type DataJobControl } from "./jobs";
-import { chooseVersions, listVersionsScript, overlayInventory, overlayScript } from "./object-overlay";
-import { loadObjectsScript } from "./objects";
+import { startJobsInDependencyOrder, stopJobsInDependencyOrder, jobStopTimeout, type DataJobControl } from "./jobs";
+import {
+  selectObjectVersions,
+  buildListObjectVersionsScript,
+  applyVersionsToInventory,
+  buildApplyObjectVersionsScript,
+} from "./object-overlay";
+import { buildLoadObjectsScript } from "./objects";
 import { VerificationFailed, type FilesVerification, type RestoreOperations } from "./operations";
-import type { Repository } from "./repository";
-import { cleanUpScript, withLockCheck, withRunId, type RestoreRun } from "./owner";
+import type { ResticRepository } from "./repository";
+import { buildRunCleanupScript, prefixScriptWithLockCheck, prefixScriptWithRunId, type RestoreRun } from "./owner";
 import { buildNodeScript } from "./shell";
 import {
-  arrangePostgresScript,
-  listVolumeUsersScript,
-  markVerifiedScript,
-  removeRestoreFolderScript,
+  buildMovePgdataScript,
+  buildListVolumeUsersScript,
+  buildMarkVerifiedScript,
+  buildRemoveRestoreFolderScript,
   formatFileTimestamp,
-  swapScript,
+  buildSwapVolumesScript,
 } from "./swap";
 import { RESTORED_VOLUMES, type RestorePlan } from "./types";
-import { parseStreamMark, parseReplayEnd, scanWalScript } from "./wal-replay";
+import { parseStreamPosition, parseReplayEnd, buildScanWalScript } from "./wal-replay";
 
 /**
  * Maximum attempts to fetch a backup. A transfer can fail if a restic prune removes a pack file, or the WAL receiver
@@ -64,7 +69,7 @@ type ByteProgressCallback = (count: number) => void;
 
 /** The repository and credentials needed to restore files and objects. */
 export interface RestoreSources {
-  readonly repository: Repository;
+  readonly repository: ResticRepository;
   /** MinIO's root credentials. */
   readonly objectstore: { readonly rootUser: string; readonly rootPassword: string };
 }
@@ -87,7 +92,7 @@ export interface SshDependencies {
   readonly now?: () => Date;
 }
 
-export function sshOperations({
+export function createSshRestoreOperations({
   env,
   images,
   plan,
@@ -107,19 +112,19 @@ export function sshOperations({
   const [postgresVolume, objectVolume] = RESTORED_VOLUMES.map((volume) => `${folder}/volumes/${volume}`);
   const image = (role: "postgres" | "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
   const on = (text: string, options: RunScriptOptions = {}): Promise<string[]> =>
-    runScript(target, withLockCheck(owned, text), { variables, signal, ...options });
+    runScript(target, prefixScriptWithLockCheck(owned, text), { variables, signal, ...options });
   /** Runs a script on the target without the abort signal, for steps that must finish once started. */
   const runUninterruptible = (text: string): Promise<string[]> =>
-    runScript(target, withLockCheck(owned, text), { variables });
+    runScript(target, prefixScriptWithLockCheck(owned, text), { variables });
   /**
    * Checks that this run still holds the node's lock, which Nomad does not enforce.
    * @throws SshFailure after a takeover
    */
   const requireLock = (): Promise<unknown> => runUninterruptible(buildNodeScript(":"));
 
-  const readFile = async (path: string): Promise<string> => (await on(readFileScript(path))).join("\n");
-  const hashFiles = async (...args: Parameters<typeof hashFilesScript>): Promise<HashedFolder> =>
-    parseHashes(await on(hashFilesScript(...args)));
+  const readFile = async (path: string): Promise<string> => (await on(buildReadFileScript(path))).join("\n");
+  const hashFiles = async (...args: Parameters<typeof buildHashFilesScript>): Promise<HashedFolder> =>
+    parseHashes(await on(buildHashFilesScript(...args)));
   const { replay } = request.point;
 
   /**
@@ -127,18 +132,18 @@ export function sshOperations({
    */
   function transfer(node: string, text: string, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
     return streamBetweenNodes(
-      { from: machine(node), script: withRunId(owned, text), to: target, command: unpackCommand(into) },
+      { from: machine(node), script: prefixScriptWithRunId(owned, text), to: target, command: buildUntarCommand(into) },
       { variables, signal, onBytes },
     );
   }
 
-  function fetchSnapshot(part: SnapshotPart, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
+  function fetchSnapshot(part: ResticSnapshotPath, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
     const { repository } = requireSources(sources);
     const { from } = request;
     if (from.kind === "local" && from.node !== request.target)
-      return transfer(from.node, dumpSnapshotScript(repository, part), into, onBytes);
+      return transfer(from.node, buildDumpSnapshotScript(repository, part), into, onBytes);
     let reported = 0;
-    return on(restoreSnapshotScript(repository, part, into), {
+    return on(buildRestoreSnapshotScript(repository, part, into), {
       onLine(line) {
         const bytes = Number(/^bytes (\d+)$/.exec(line)?.[1] ?? reported);
         if (bytes > reported) onBytes(bytes - reported);
@@ -150,16 +155,16 @@ export function sshOperations({
   async function fetchStream(onBytes: ByteProgressCallback): Promise<void> {
     if (!replay) return;
     const { source, cluster } = replay;
-    if (source.kind === "snapshot") return void (await fetchSnapshot(source, replayRoot(folder), onBytes));
+    if (source.kind === "snapshot") return void (await fetchSnapshot(source, streamExtractionFolder(folder), onBytes));
     const root = env.nodes.find(({ name }) => name === source.node)!.volumesRoot;
     await (source.node === request.target
-      ? on(archiveLiveStreamScript(root, replay, streamFolder(folder)))
-      : transfer(source.node, archiveLiveStreamScript(root, replay), streamFolder(folder), onBytes));
+      ? on(buildArchiveLiveStreamScript(root, replay, fetchedStreamFolder(folder)))
+      : transfer(source.node, buildArchiveLiveStreamScript(root, replay), fetchedStreamFolder(folder), onBytes));
     // Only a `--beside` restore keeps the cluster snapshots.
     if (cluster !== undefined && request.mode === "beside")
       await fetchSnapshot(
         { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
-        replayRoot(folder),
+        streamExtractionFolder(folder),
         () => undefined,
       ).catch((error: Error) => {
         // The environment may have cluster snapshots disabled.
@@ -183,7 +188,7 @@ export function sshOperations({
     async fetch(_step, onBytes) {
       for (let attempt = 1; ; attempt++) {
         try {
-          await on(buildNodeScript(prepareFolderCommands(folder)));
+          await on(buildNodeScript(buildPrepareFolderCommands(folder)));
           await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
           return;
         } catch (error) {
@@ -201,59 +206,59 @@ export function sshOperations({
       const [manifest, backupManifest, inventory] = await settleAll([
         readFile(`${run}${relativeToRunFolder(BACKUP_PATHS.manifest)}`).then(parseBackupManifest),
         readFile(`${run}${relativeToRunFolder(BACKUP_PATHS.postgres)}/backup_manifest`).then((text) => `${text}\n`),
-        on(readFileScript(`${run}${relativeToRunFolder(BACKUP_PATHS.inventory)}`)).then(parseInventory),
+        on(buildReadFileScript(`${run}${relativeToRunFolder(BACKUP_PATHS.inventory)}`)).then(parseObjectInventory),
       ]);
       const [postgres, objects, cluster] = await settleAll([
-        hashFiles(`${run}${relativeToRunFolder(BACKUP_PATHS.postgres)}`, manifestAlgorithm(backupManifest)),
+        hashFiles(`${run}${relativeToRunFolder(BACKUP_PATHS.postgres)}`, parseManifestHashAlgorithm(backupManifest)),
         hashFiles(`${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`),
         hashFiles(`${run}${relativeToRunFolder(BACKUP_PATHS.cluster)}`),
       ]);
       const problems = [
-        ...postgresProblems(backupManifest, postgres, manifest),
-        ...inventoryProblems(inventory, manifest.objects),
-        ...objectProblems(inventory.lines, objects, "objects"),
+        ...findPostgresFileProblems(backupManifest, postgres, manifest),
+        ...findInventoryProblems(inventory, manifest.objects),
+        ...findRestoredObjectProblems(inventory.lines, objects, "objects"),
         ...clusterSnapshotProblems(manifest, cluster.files),
         ...(manifest.environment === env.name
           ? []
           : [`the backup is of "${manifest.environment}", and not of "${env.name}"`]),
       ];
-      if (problems.length === 0) await on(arrangePostgresScript(folder, run));
+      if (problems.length === 0) await on(buildMovePgdataScript(folder, run));
       return { manifest, inventory: inventory.lines, problems };
     },
     async checkStream({ manifest: { postgres }, inventory }) {
       const { to } = replay!;
-      const stream = streamFolder(folder);
+      const stream = fetchedStreamFolder(folder);
       const objects = `${stream}/${STREAM_FILES.objects}`;
       const [identity, markText, descriptions, files] = await settleAll([
         readFile(`${stream}/${STREAM_FILES.identity}`),
         readFile(`${stream}/${STREAM_FILES.mark}`),
-        on(listVersionsScript(objects)),
+        on(buildListObjectVersionsScript(objects)),
         hashFiles(objects),
       ]);
-      const mark = parseStreamMark({ identity, mark: markText }, replay!, postgres);
-      const versions = chooseVersions(descriptions, files, to);
+      const mark = parseStreamPosition({ identity, mark: markText }, replay!, postgres);
+      const versions = selectObjectVersions(descriptions, files, to);
       const [scanned] = await settleAll([
-        on(scanWalScript(image("postgres"), { stream, pgdata: `${postgresVolume}/pgdata` }, postgres, mark, to)),
-        on(overlayScript(objects, `${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`, versions)),
+        on(buildScanWalScript(image("postgres"), { stream, pgdata: `${postgresVolume}/pgdata` }, postgres, mark, to)),
+        on(buildApplyObjectVersionsScript(objects, `${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`, versions)),
       ]);
       return {
         ...parseReplayEnd(scanned, postgres, mark, to),
-        inventory: overlayInventory(inventory, versions),
+        inventory: applyVersionsToInventory(inventory, versions),
         mirrored: versions.length,
       };
     },
     async verifyDatabase(end) {
       const lines = await on(
-        verifyDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
+        buildVerifyDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
       );
-      const refused = lines.find((line) => line.startsWith(REFUSED_PREFIX));
-      if (refused !== undefined) throw new VerificationFailed([refused.slice(REFUSED_PREFIX.length).trim()]);
+      const refused = lines.find((line) => line.startsWith(POSTGRES_REFUSAL_PREFIX));
+      if (refused !== undefined) throw new VerificationFailed([refused.slice(POSTGRES_REFUSAL_PREFIX.length).trim()]);
       return parseFingerprint(lines);
     },
     async loadObjects({ inventory }) {
       const { objectstore } = requireSources(sources);
       await on(
-        loadObjectsScript({
+        buildLoadObjectsScript({
           serverImage: image("minio"),
           clientImage: image("minioClient"),
           from: `${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`,
@@ -263,10 +268,10 @@ export function sshOperations({
           ...objectstore,
         }),
       );
-      return objectProblems(inventory, await hashFiles(readBack), "in the object store");
+      return findRestoredObjectProblems(inventory, await hashFiles(readBack), "in the object store");
     },
     async markVerified() {
-      await on(markVerifiedScript(folder, run, readBack, request));
+      await on(buildMarkVerifiedScript(folder, run, readBack, request));
     },
     async stopBackups() {
       await requireLock();
@@ -274,21 +279,21 @@ export function sshOperations({
     },
     async stopJobs(ids, lostNode) {
       await requireLock();
-      await stopInTiers(requireJobs(jobs), env, ids, lostNode);
+      await stopJobsInDependencyOrder(requireJobs(jobs), env, ids, lostNode);
     },
     volumeUsers: async () =>
-      (await runUninterruptible(listVolumeUsersScript(volumesRoot)))
+      (await runUninterruptible(buildListVolumeUsersScript(volumesRoot)))
         .filter((line) => line.startsWith("user "))
         .map((line) => line.slice("user ".length)),
     async swap() {
-      await runUninterruptible(swapScript(volumesRoot, folder, formatFileTimestamp(now())));
+      await runUninterruptible(buildSwapVolumesScript(volumesRoot, folder, formatFileTimestamp(now())));
     },
     async startJobs(ids) {
       await requireLock();
-      await startInTiers(requireJobs(jobs), env, ids);
+      await startJobsInDependencyOrder(requireJobs(jobs), env, ids);
     },
     async remove() {
-      await runUninterruptible(removeRestoreFolderScript(folder));
+      await runUninterruptible(buildRemoveRestoreFolderScript(folder));
     },
     async cleanUp() {
       // Contact the source node only if this run fetched from it. An already verified restore may come from a node that
@@ -298,7 +303,7 @@ export function sshOperations({
         source?.kind === "fetch" && source.from.kind === "local" ? [target, machine(source.from.node)] : [target];
       const runs = owned.takenOver === undefined ? [owned.id] : [owned.id, owned.takenOver];
       await Promise.all(
-        nodes.map((node) => runScript(node, cleanUpScript(runs), { variables }).catch(() => undefined)),
+        nodes.map((node) => runScript(node, buildRunCleanupScript(runs), { variables }).catch(() => undefined)),
       );
     },
   };

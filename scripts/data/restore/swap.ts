@@ -2,18 +2,18 @@
 import { loadShellScript } from "../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
-import { replayRoot } from "./fetch";
+import { streamExtractionFolder } from "./fetch";
 import {
   BEFORE_RESTORE_INFIX,
-  PRINT_UNFINISHED_SWAPS,
+  PRINT_UNFINISHED_SWAPS_SHELL,
   SWAP_TIMESTAMP_FILE,
-  STATE_FILE,
+  RESTORE_STATE_FILE,
   UNDO_MARKER_FILE,
-  UNDONE_INFIX,
-  VOLUME_USERS_FUNCTION,
+  UNDONE_VOLUME_INFIX,
+  VOLUME_USERS_SHELL_FUNCTION,
 } from "./node-facts";
 import { buildNodeScript } from "./shell";
-import { RECORD_FOLDER, writeRecordCommand } from "./record";
+import { RESTORE_RECORD_FOLDER, buildWriteRecordCommand } from "./record";
 import { RESTORE_FOLDER_PREFIX, RESTORED_VOLUMES, type RestoreRecord } from "./types";
 
 const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoted).join(" ");
@@ -24,7 +24,7 @@ export function formatFileTimestamp(moment: Date): string {
 }
 
 /** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
-export function arrangePostgresScript(folder: string, run: string): string {
+export function buildMovePgdataScript(folder: string, run: string): string {
   return buildNodeScript(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
 mkdir -p "$volume"
 chmod 0755 "$volume"
@@ -36,7 +36,7 @@ chmod 0700 "$volume/pgdata"`);
  * Returns a script that marks a restore's folder as verified, and removes the files that only the verification needed.
  * @param restored identifies the backup. It is saved next to the backup's manifest, as the folder's record
  */
-export function markVerifiedScript(
+export function buildMarkVerifiedScript(
   folder: string,
   run: string,
   readBack: string,
@@ -44,22 +44,22 @@ export function markVerifiedScript(
 ): string {
   return buildNodeScript(`for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, so the restore is not verified"; done
 rm -rf ${quoted(readBack)}
-mkdir -p ${quoted(`${folder}/${RECORD_FOLDER}`)}
-for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RECORD_FOLDER}`)}/; done
-for newer in ${quoted(`${replayRoot(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
+mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}
+for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}/; done
+for newer in ${quoted(`${streamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
   [ -s "$newer" ] || continue
-  mkdir -p ${quoted(`${folder}/${RECORD_FOLDER}/cluster`)}
-  mv -f "$newer" ${quoted(`${folder}/${RECORD_FOLDER}/cluster`)}/
+  mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}
+  mv -f "$newer" ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}/
 done
-${writeRecordCommand(folder, restored)}
+${buildWriteRecordCommand(folder, restored)}
 rm -rf ${quoted(`${folder}/raw`)}
 sync
-echo proven >${quoted(`${folder}/${STATE_FILE}`)}`);
+echo proven >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`);
 }
 
 /** Returns a script that prints "user VOLUME WHO" for each container or process that uses a volume. */
-export function listVolumeUsersScript(volumesRoot: string): string {
-  return buildNodeScript(`${VOLUME_USERS_FUNCTION}
+export function buildListVolumeUsersScript(volumesRoot: string): string {
+  return buildNodeScript(`${VOLUME_USERS_SHELL_FUNCTION}
 for volume in ${QUOTED_VOLUME_NAMES}; do
   users_of ${quoted(volumesRoot)}/$volume | while read -r user; do echo "user $volume $user"; done
   [ ! -e ${quoted(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid is left"
@@ -70,7 +70,7 @@ done`);
  * Returns a script that replaces each live volume with the restored one, and keeps the old data under a timestamped
  * name. The timestamp is saved in the restore's folder, so an interrupted swap resumes with the same names.
  */
-export function swapScript(volumesRoot: string, folder: string, stamp: string): string {
+export function buildSwapVolumesScript(volumesRoot: string, folder: string, stamp: string): string {
   return buildNodeScript(
     loadShellScript("scripts/data/restore/swap.sh", {
       VOLUMES_ROOT: quoted(volumesRoot),
@@ -78,7 +78,7 @@ export function swapScript(volumesRoot: string, folder: string, stamp: string): 
       VOLUMES: QUOTED_VOLUME_NAMES,
       STAMP: quoted(stamp),
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
-      STATE_FILE,
+      STATE_FILE: RESTORE_STATE_FILE,
       BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
     }),
   );
@@ -105,7 +105,7 @@ function selectUndoCommands(volumesRoot: string): string {
  * Returns a read-only script that prints the timestamp of the restore that an undo would revert, or fails with the
  * reason why there is none.
  */
-export function undoCheckScript(volumesRoot: string): string {
+export function buildUndoPrecheckScript(volumesRoot: string): string {
   return buildNodeScript(`${selectUndoCommands(volumesRoot)}echo "undo $stamp"`);
 }
 
@@ -113,7 +113,7 @@ export function undoCheckScript(volumesRoot: string): string {
  * Returns a script that reverts all volumes to their data from before an in-place restore. After an interrupted swap,
  * the restored volumes return to their folder, which stays verified. Otherwise they are kept under a timestamped name.
  */
-export function undoScript(volumesRoot: string, moment: string): string {
+export function buildUndoSwapScript(volumesRoot: string, moment: string): string {
   return buildNodeScript(
     loadShellScript("scripts/data/restore/undo.sh", {
       SELECT_UNDO: selectUndoCommands(volumesRoot),
@@ -122,7 +122,7 @@ export function undoScript(volumesRoot: string, moment: string): string {
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
       UNDO_FILE: UNDO_MARKER_FILE,
       BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
-      UNDONE: UNDONE_INFIX,
+      UNDONE: UNDONE_VOLUME_INFIX,
     }),
   );
 }
@@ -131,9 +131,9 @@ export function undoScript(volumesRoot: string, moment: string): string {
  * Returns a script that removes the folders of `--beside` restores and, for "all", the old data that in-place restores
  * kept. It refuses while a swap or an undo is unfinished, because any of those folders may be needed to finish it.
  */
-export function discardScript(volumesRoot: string, what: "all" | "beside" = "all"): string {
+export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "beside" = "all"): string {
   const aside = `for volume in ${QUOTED_VOLUME_NAMES}; do
-  for old in "$root/$volume${BEFORE_RESTORE_INFIX}"* "$root/$volume${UNDONE_INFIX}"*; do
+  for old in "$root/$volume${BEFORE_RESTORE_INFIX}"* "$root/$volume${UNDONE_VOLUME_INFIX}"*; do
     [ -d "$old" ] || continue
     [ -d "$root/$volume" ] || fail "$root/$volume is not there, and $old may be the only data: nothing more was removed"
     rm -rf "$old"
@@ -142,17 +142,17 @@ export function discardScript(volumesRoot: string, what: "all" | "beside" = "all
 done
 `;
   return buildNodeScript(`root=${quoted(volumesRoot)}
-half=$(${PRINT_UNFINISHED_SWAPS.replaceAll("\n", "; ")})
+half=$(${PRINT_UNFINISHED_SWAPS_SHELL.replaceAll("\n", "; ")})
 [ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
-  [ -f "$folder/${STATE_FILE}" ] || continue
+  [ -f "$folder/${RESTORE_STATE_FILE}" ] || continue
   rm -rf "$folder"
   echo "removed $folder"
 done`);
 }
 
 /** Returns a script that removes one restore's folder. It refuses a folder that no restore created. */
-export function removeRestoreFolderScript(folder: string): string {
-  return buildNodeScript(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
+export function buildRemoveRestoreFolderScript(folder: string): string {
+  return buildNodeScript(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
 rm -rf ${quoted(folder)}`);
 }

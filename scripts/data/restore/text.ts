@@ -1,16 +1,16 @@
 /** Formats restore plans, restore points and reports for the terminal. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { isRecoveryPointTooOld, type RestoreReport } from "./report";
-import { recoveryTime, shortId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
+import { recoveryTime, shortSnapshotId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
 
-export interface ListedPoint {
+export interface RestorePointWithManifest {
   readonly point: RestorePoint;
   /** The backup's manifest: undefined if it was not requested, null if it is missing or unreadable. */
   readonly manifest?: BackupManifest | null;
 }
 
-export function formatPoints(
-  listed: readonly ListedPoint[],
+export function formatRestorePoints(
+  listed: readonly RestorePointWithManifest[],
   total: number,
   now: Date,
   list: string,
@@ -19,7 +19,7 @@ export function formatPoints(
   if (total === 0)
     return `There is no backup yet. The job runs every interval: nomad job status -namespace ${namespace} gvfx-backup`;
   const rows = listed.map(({ point, manifest }) => [
-    shortId(point),
+    shortSnapshotId(point),
     point.time.toISOString().replace(/\.\d+Z$/, "Z"),
     formatBackupAge(now.getTime() - point.time.getTime()),
     ...formatManifestCells(manifest),
@@ -53,7 +53,7 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
         : `to ${folder} on ${target}, and remove it again`;
   const replayed = point.replay ? `, replayed to ${point.replay.to.toISOString()}` : "";
   return [
-    `Restore backup ${shortId(point)} of ${point.time.toISOString()}${replayed} (${formatBackupAge(now.getTime() - recoveryTime(point).getTime())} old) from ${from.kind === "s3" ? "S3" : from.node}, ${what}`,
+    `Restore backup ${shortSnapshotId(point)} of ${point.time.toISOString()}${replayed} (${formatBackupAge(now.getTime() - recoveryTime(point).getTime())} old) from ${from.kind === "s3" ? "S3" : from.node}, ${what}`,
     `  ${steps.map(({ kind }) => kind).join(" > ")}`,
     ...notes.map((note) => `  Note: ${note}`),
   ].join("\n");

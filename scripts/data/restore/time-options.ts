@@ -93,7 +93,7 @@ export function parseTimeOrAge(text: string, now: Date): Date {
 }
 
 /** The target node and target time given with `--to`, not yet validated. */
-export interface Destination {
+export interface TargetNodeAndTime {
   readonly to?: string;
   readonly toTime?: string;
 }
@@ -103,7 +103,7 @@ export interface Destination {
  * time.
  * @throws ProblemError for a value that is neither, and for two different nodes or times
  */
-export function splitDestination(values: readonly string[], nodes: readonly string[]): Destination {
+export function parseTargetNodeAndTime(values: readonly string[], nodes: readonly string[]): TargetNodeAndTime {
   const distinct = [...new Set(values)];
   const named = distinct.filter((value) => nodes.includes(value));
   const times = distinct.filter((value) => !nodes.includes(value));

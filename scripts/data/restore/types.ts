@@ -10,11 +10,11 @@ export interface RestorePoint {
   /** When the backup run began storing the snapshot. The data is slightly older: the manifest has the exact time. */
   readonly time: Date;
   /** The stream to replay after the base backup. Absent if only the base backup is restored. */
-  readonly replay?: Replay;
+  readonly replay?: BackupStreamReplay;
 }
 
 /** The part of a stream (WAL and object versions) that is applied to a base backup to reach a later time. */
-export interface Replay {
+export interface BackupStreamReplay {
   /** The stream's id. */
   readonly stream: string;
   /**
@@ -92,7 +92,7 @@ export interface RestoredFolder {
 }
 
 /** The run that holds a node's restore lock, as recorded in the lock file. */
-export interface RunOwner {
+export interface RestoreLockOwner {
   readonly run: string;
   /** Host name of the operator's machine. */
   readonly host: string;
@@ -117,7 +117,7 @@ export interface NodeFacts {
   /** Whether an `--undo` was started and has not finished. */
   readonly undoing: boolean;
   /** The run that holds the node's restore lock, if any. */
-  readonly owner: RunOwner | undefined;
+  readonly owner: RestoreLockOwner | undefined;
   /** Restore containers that do not belong to the lock's holder. */
   readonly restoreContainers: readonly string[];
 }
@@ -215,7 +215,7 @@ export function isUnreachable(node: NodeFacts | UnreachableNode): node is Unreac
 }
 
 /** Returns a snapshot id's first eight digits, as restic prints it. */
-export function shortId({ id }: Pick<RestorePoint, "id">): string {
+export function shortSnapshotId({ id }: Pick<RestorePoint, "id">): string {
   return id.slice(0, 8);
 }
 
@@ -228,17 +228,17 @@ export function recoveryTime({ time, replay }: RestorePoint): Date {
  * Returns the complete command line that restores the requested point in place.
  * @param gvfx command prefix that runs the CLI
  */
-export function inPlaceCommand(
+export function inPlaceRestoreCommandLine(
   gvfx: string,
   environment: string,
   { point, target, from }: Pick<RestoreRequest, "point" | "target" | "from">,
 ): string {
   const time = point.replay ? ` --to ${point.replay.to.toISOString()}` : "";
-  return `${gvfx} data restore --in-place --snapshot ${shortId(point)}${time} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
+  return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
 }
 
 /** Returns the command line that removes the folders that restores left on a node. */
-export function discardCommand(
+export function discardOldDataCommandLine(
   gvfx: string,
   environment: string,
   node: string,
@@ -255,7 +255,7 @@ export const RESTORE_FOLDER_PREFIX = "gvfx-restore-";
  * for another.
  */
 export function restoreName(point: Pick<RestorePoint, "id" | "replay">): string {
-  return `${shortId(point)}${point.replay ? `-${point.replay.to.toISOString().replace(/[-:.]/g, "")}` : ""}`;
+  return `${shortSnapshotId(point)}${point.replay ? `-${point.replay.to.toISOString().replace(/[-:.]/g, "")}` : ""}`;
 }
 
 export function restoreFolder(volumesRoot: string, point: Pick<RestorePoint, "id" | "replay">): string {

@@ -12,33 +12,33 @@ import {
 } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
 import { VerificationFailed } from "./operations";
-import { RUN_LABEL_OPTION, buildNodeScript } from "./shell";
-import type { Replay } from "./types";
+import { DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "./shell";
+import type { BackupStreamReplay } from "./types";
 
 type PostgresBackupInfo = BackupManifest["postgres"];
 
-export interface Commit {
+export interface WalCommit {
   readonly lsn: string;
   /** Commit time in ISO 8601, with microsecond precision. */
   readonly time: string;
 }
 
-export interface ReplayEnd {
+export interface WalReplayEnd {
   /** LSN of the WAL record after which recovery stops. If undefined, it stops at the end of the base backup. */
   readonly lsn: string | undefined;
   /**
    * The last commit to replay. Undefined if nothing was committed between the base backup's start and the target time.
    */
-  readonly lastCommit: Commit | undefined;
+  readonly lastCommit: WalCommit | undefined;
 }
 
 /**
  * Parses the fetched stream's mark (its latest time and LSN), and checks that the stream matches the base backup.
  * @throws VerificationFailed if it is not the chosen stream, or ends before the target
  */
-export function parseStreamMark(
+export function parseStreamPosition(
   texts: { identity: string; mark: string },
-  replay: Replay,
+  replay: BackupStreamReplay,
   base: PostgresBackupInfo,
 ): StreamMark {
   const identity = streamIdentitySchema.safeParse(parseJson(texts.identity)).data;
@@ -74,7 +74,7 @@ END { if (last != "") print "last " last; print end }`;
  * Returns a script that moves the stream's segments into pg_wal, and scans them from the base backup's checkpoint up to
  * the target time or the stream's end. pg_waldump checks each record's CRC and its link to the previous one.
  */
-export function scanWalScript(
+export function buildScanWalScript(
   image: string,
   folders: { readonly stream: string; readonly pgdata: string },
   base: PostgresBackupInfo,
@@ -93,7 +93,7 @@ for partial in "$stream"/*.partial; do
   mv "$partial" "\${partial%.partial}"
 done
 [ ! -d "$stream" ] || find "$stream" -type f -name ${quoted("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
-docker run --rm ${RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`);
+docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`);
 }
 
 /**
@@ -106,8 +106,8 @@ export function parseReplayEnd(
   base: PostgresBackupInfo,
   mark: StreamMark,
   to: Date,
-): ReplayEnd {
-  const [lastCommit, next] = ["last", "next"].map((word): Commit | undefined => {
+): WalReplayEnd {
+  const [lastCommit, next] = ["last", "next"].map((word): WalCommit | undefined => {
     const [, lsn, time] = lines.find((line) => line.startsWith(`${word} `))?.split(" ") ?? [];
     return lsn === undefined ? undefined : { lsn, time };
   });
@@ -118,7 +118,7 @@ export function parseReplayEnd(
         (lastCommit ? `; the last readable commit is at ${lastCommit.time}` : ""),
     ]);
   }
-  const inBase = ({ lsn }: Commit): boolean => parseLsn(lsn) < parseLsn(base.endLsn);
+  const inBase = ({ lsn }: WalCommit): boolean => parseLsn(lsn) < parseLsn(base.endLsn);
   if (next && inBase(next))
     throw new VerificationFailed([`the base backup holds a commit of ${next.time}, after ${to.toISOString()}`]);
   return { lsn: lastCommit && !inBase(lastCommit) ? lastCommit.lsn : undefined, lastCommit };

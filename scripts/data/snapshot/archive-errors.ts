@@ -1,6 +1,6 @@
 /** Explains to the operator why a file cannot be opened as a zip archive. */
 import type { FileHandle } from "node:fs/promises";
-import { SnapshotError, type Problem } from "./types";
+import { SnapshotError, type SnapshotProblem } from "./types";
 
 const LOCAL_HEADER_SIGNATURE = 0x04034b50;
 const EXPORT_AGAIN_FIX =
@@ -19,7 +19,7 @@ export async function unreadableArchiveError(
   return new SnapshotError(path, await diagnoseZipError(handle, size, error));
 }
 
-async function diagnoseZipError(handle: FileHandle, size: number, { message }: Error): Promise<Problem> {
+async function diagnoseZipError(handle: FileHandle, size: number, { message }: Error): Promise<SnapshotProblem> {
   if (size === 0) return { place: "the file", what: "it is empty", fix: EXPORT_AGAIN_FIX };
   const head = Buffer.alloc(64);
   const { bytesRead } = await handle.read(head, 0, head.length, 0);

@@ -1,7 +1,7 @@
 /** Checks that a zip file's headers, data and directory are consistent, and cover the file without gaps or overlaps. */
 import type { FileHandle } from "node:fs/promises";
 import type { Entry, LocalFileHeader } from "yauzl";
-import type { Problem } from "./types";
+import type { SnapshotProblem } from "./types";
 
 const END_RECORD_BYTES = 22;
 const ZIP64_LOCATOR_BYTES = 20;
@@ -15,7 +15,7 @@ const ZIP64_PLACEHOLDER_16 = 0xffff;
 
 const DAMAGED_ARCHIVE_FIX = "The file was changed or damaged after the export. Export again, or copy the file again";
 
-export interface MemberHeaders {
+export interface ZipMemberHeaders {
   readonly entry: Entry;
   readonly local: LocalFileHeader;
 }
@@ -30,7 +30,7 @@ async function readBytes(handle: FileHandle, position: number, length: number): 
  * Checks the zip end records against the central directory's actual size, offset and entry count, and that no bytes lie
  * between them.
  */
-export async function endRecordProblems(
+export async function findZipEndRecordProblems(
   handle: FileHandle,
   size: number,
   seen: {
@@ -39,10 +39,10 @@ export async function endRecordProblems(
     readonly directoryStart: number;
     readonly directoryEnd: number;
   },
-): Promise<Problem[]> {
+): Promise<SnapshotProblem[]> {
   const endStart = size - END_RECORD_BYTES - seen.comment;
   const end = await readBytes(handle, endStart, END_RECORD_BYTES);
-  const problems: Problem[] = [];
+  const problems: SnapshotProblem[] = [];
   const wrong = (what: string): void =>
     void problems.push({ place: "the archive's last record", what, fix: DAMAGED_ARCHIVE_FIX });
   const length = seen.directoryEnd - seen.directoryStart;
@@ -102,12 +102,12 @@ export async function endRecordProblems(
  * Checks that the zip members are contiguous, and that their headers and data descriptors match the central directory.
  * @param spans sorted by file offset
  */
-export async function layoutProblems(
+export async function findZipLayoutProblems(
   handle: FileHandle,
-  spans: readonly MemberHeaders[],
+  spans: readonly ZipMemberHeaders[],
   directoryStart: number,
-): Promise<Problem[]> {
-  const problems: Problem[] = [];
+): Promise<SnapshotProblem[]> {
+  const problems: SnapshotProblem[] = [];
   let expected = 0;
   for (const [index, span] of spans.entries()) {
     const { entry, local } = span;
@@ -148,7 +148,7 @@ export async function layoutProblems(
 }
 
 /** Lists the fields in which a member's local header differs from the central directory. */
-function headerDifferences({ entry, local }: MemberHeaders): string[] {
+function headerDifferences({ entry, local }: ZipMemberHeaders): string[] {
   const found: string[] = [];
   const check = (what: string, inHeader: number, inDirectory: number): void => {
     if (inHeader !== inDirectory)

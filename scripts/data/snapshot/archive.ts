@@ -5,9 +5,9 @@
 import { open, type FileHandle } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import * as yauzl from "yauzl";
-import { layoutProblems, endRecordProblems } from "./archive-layout";
+import { findZipLayoutProblems, findZipEndRecordProblems } from "./archive-layout";
 import { unreadableArchiveError } from "./archive-errors";
-import type { Problem } from "./types";
+import type { SnapshotProblem } from "./types";
 import { SnapshotError } from "./types";
 
 /** A file in the zip archive, as described by the central directory. */
@@ -28,7 +28,7 @@ export interface Archive {
   readonly bytes: number;
   /** The usable members, in file order. */
   readonly members: readonly ArchiveMember[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly SnapshotProblem[];
   readonly handle: FileHandle;
   close(): Promise<void>;
 }
@@ -59,7 +59,7 @@ export async function openArchive(path: string): Promise<Archive> {
       );
     const { zip, entries, directoryStart, directoryEnd } = await readDirectory(path, handle, stat.size);
     try {
-      const problems: Problem[] = await endRecordProblems(handle, stat.size, {
+      const problems: SnapshotProblem[] = await findZipEndRecordProblems(handle, stat.size, {
         comment: zip.comment.length,
         entries: entries.length,
         directoryStart,
@@ -96,7 +96,8 @@ export async function openArchive(path: string): Promise<Archive> {
       }
       // Skip the layout check if a header was unreadable: member boundaries are then unknown, and the damage is already
       // reported.
-      if (spans.length === entries.length) problems.push(...(await layoutProblems(handle, spans, directoryStart)));
+      if (spans.length === entries.length)
+        problems.push(...(await findZipLayoutProblems(handle, spans, directoryStart)));
       return { path, bytes: stat.size, members, problems, handle, close: () => handle.close() };
     } finally {
       zip.close();

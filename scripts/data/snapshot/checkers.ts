@@ -7,16 +7,16 @@ import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { ProblemError } from "../../../contracts/problem";
 import { SOURCE_ROOT } from "../../../environments/source-root";
-import { LineChecker, type BlockResult, type CheckerTotals } from "./line-checker";
+import { LineChecker, type LineBlockResult, type LineCheckerTotals } from "./line-checker";
 import type { LineBlock } from "./lines";
 
-export interface BlockChecker {
+export interface LineBlockChecker {
   /** Maximum number of blocks that may be pending at once. */
   readonly maxPendingBlocks: number;
   /** Validates a block. Takes ownership of its buffer, and returns the buffer with the result. */
-  check(block: LineBlock): Promise<{ readonly result: BlockResult; readonly buffer: Buffer }>;
+  check(block: LineBlock): Promise<{ readonly result: LineBlockResult; readonly buffer: Buffer }>;
   /** Returns the digests and number counts accumulated since the previous call, and resets them. */
-  totals(): Promise<readonly CheckerTotals[]>;
+  totals(): Promise<readonly LineCheckerTotals[]>;
   close(): Promise<void>;
 }
 
@@ -32,20 +32,20 @@ const MAX_THREADS = 3;
  * Creates a main-thread or multi-threaded checker, depending on the data size.
  * @param bytes uncompressed size of the data to validate
  */
-export function createBlockChecker(bytes: number): BlockChecker {
+export function createLineBlockChecker(bytes: number): LineBlockChecker {
   return bytes < MIN_BYTES_FOR_THREADS
     ? new MainThreadChecker()
     : new ThreadPoolChecker(Math.min(MAX_THREADS, Math.max(2, availableParallelism() - 1)));
 }
 
-export class MainThreadChecker implements BlockChecker {
+export class MainThreadChecker implements LineBlockChecker {
   readonly maxPendingBlocks = 1;
   private checker = new LineChecker();
 
-  async check(block: LineBlock): Promise<{ result: BlockResult; buffer: Buffer }> {
+  async check(block: LineBlock): Promise<{ result: LineBlockResult; buffer: Buffer }> {
     return { result: this.checker.check(block), buffer: block.buffer };
   }
-  async totals(): Promise<CheckerTotals[]> {
+  async totals(): Promise<LineCheckerTotals[]> {
     const totals = this.checker.totals();
     this.checker = new LineChecker();
     return [totals];
@@ -55,10 +55,10 @@ export class MainThreadChecker implements BlockChecker {
 
 /** A worker thread's response: a block's result, or the accumulated totals if the request was null. */
 export type ThreadResponse =
-  { readonly result: BlockResult; readonly buffer: ArrayBuffer } | { readonly totals: CheckerTotals };
+  { readonly result: LineBlockResult; readonly buffer: ArrayBuffer } | { readonly totals: LineCheckerTotals };
 export type ThreadRequest = { readonly buffer: ArrayBuffer; readonly length: number } | null;
 
-export class ThreadPoolChecker implements BlockChecker {
+export class ThreadPoolChecker implements LineBlockChecker {
   readonly maxPendingBlocks: number;
   private readonly threads: CheckerThread[];
   private next = 0;
@@ -69,7 +69,7 @@ export class ThreadPoolChecker implements BlockChecker {
     this.maxPendingBlocks = 2 * threads;
   }
 
-  async check({ buffer, length }: LineBlock): Promise<{ result: BlockResult; buffer: Buffer }> {
+  async check({ buffer, length }: LineBlock): Promise<{ result: LineBlockResult; buffer: Buffer }> {
     const thread = this.threads[this.next++ % this.threads.length];
     const memory = buffer.buffer as ArrayBuffer;
     const answer = (await thread.request({ buffer: memory, length }, [memory])) as Extract<
@@ -78,7 +78,7 @@ export class ThreadPoolChecker implements BlockChecker {
     >;
     return { result: answer.result, buffer: Buffer.from(answer.buffer) };
   }
-  totals(): Promise<CheckerTotals[]> {
+  totals(): Promise<LineCheckerTotals[]> {
     return Promise.all(
       this.threads.map(
         async (thread) => ((await thread.request(null, [])) as Extract<ThreadResponse, { totals: unknown }>).totals,

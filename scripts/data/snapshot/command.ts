@@ -4,11 +4,11 @@
  */
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT } from "../../command/exit-codes";
-import { SIDES, type Side } from "../../systems/sides";
-import { diffFileWithSide, compareFileWithSide } from "../convex/file-comparison";
+import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
+import { diffSnapshotWithConvex, compareSnapshotWithConvex } from "../convex/file-comparison";
 import { explainConvexError } from "../convex/error-hints";
 import type { ConvexDependencies } from "../convex/sides";
 import { formatComparison, formatSnapshotProblems, formatSnapshotSummary } from "../convex/text";
@@ -20,7 +20,7 @@ import { validateSnapshot } from "./validate";
 export interface SnapshotCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {}
 
 interface ValidateFlags {
-  readonly against?: Side;
+  readonly against?: CutoverSide;
   readonly withoutFiles: boolean;
   readonly acceptMixedNumbers: boolean;
 }
@@ -30,7 +30,7 @@ interface ValidateFlags {
  * @param environment called only for `--against`
  */
 export function snapshotCommands(environment: () => Environment, io: SnapshotCommandDependencies = {}): Command[] {
-  const run = createActionFactory(environment, io, {
+  const run = createCommandActionFactory(environment, io, {
     explain: explainConvexError,
     interrupt: { result: "Interrupted; nothing was changed." },
   });
@@ -45,7 +45,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
       return EXIT.failed;
     }
   };
-  const against = (what: string): Option => new Option("--against <side>", what).choices(SIDES);
+  const against = (what: string): Option => new Option("--against <side>", what).choices(CUTOVER_SIDES);
 
   const validate = new Command("validate")
     .description("validate a snapshot offline; with --against, also compare it with a running Convex")
@@ -72,7 +72,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
             );
             return report.problems.length > 0 ? EXIT.failed : EXIT.ok;
           }
-          const compared = await compareFileWithSide(task.connection, report, side, convex);
+          const compared = await compareSnapshotWithConvex(task.connection, report, side, convex);
           task.printResult(
             { ...report, against: { side, ...compared } },
             () => `${formatSnapshotSummary(report)}\n\n${formatComparison(compared, side)}`,
@@ -90,7 +90,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", DIFF_NOTES)
     .action(
-      run((task, file: string, other: string | undefined, { against: side }: { readonly against?: Side }) =>
+      run((task, file: string, other: string | undefined, { against: side }: { readonly against?: CutoverSide }) =>
         read(task, async () => {
           if ((other === undefined) === (side === undefined))
             throw new Error(
@@ -99,7 +99,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
           const diffs =
             side === undefined
               ? await diffSnapshots(file, other!, convexOf(task))
-              : await diffFileWithSide(task.connection, file, side, convexOf(task));
+              : await diffSnapshotWithConvex(task.connection, file, side, convexOf(task));
           task.printResult({ first: file, second: other ?? side, tables: diffs }, () =>
             formatSnapshotDiff(diffs, file, other ?? `Convex of ${side}`),
           );
@@ -112,7 +112,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
 
 const hasDifferences = ({ added, removed, changed }: TableDiff): boolean => added + removed + changed > 0;
 
-function formatValidationResult(snapshot: string, problems: string, side: Side | undefined): string {
+function formatValidationResult(snapshot: string, problems: string, side: CutoverSide | undefined): string {
   if (problems === "") return `${snapshot}\nThe snapshot is valid.`;
   return `${snapshot}\n\nThe snapshot must not be imported:\n${problems}${side === undefined ? "" : `\nIt was not compared with Convex of ${side}.`}`;
 }

@@ -6,7 +6,7 @@ import { MultisetDigest } from "./digest";
 import { IdFingerprint } from "./id-table";
 import { forEachLineInBlock, type LineBlock } from "./lines";
 import type { FieldNumberCounts } from "./number-kinds";
-import { MAX_LISTED_PER_KIND } from "./problems";
+import { MAX_LISTED_PROBLEMS_PER_KIND } from "./problems";
 import { DocumentScanner } from "./scanner";
 
 export interface LineProblem {
@@ -19,14 +19,14 @@ export interface LineProblem {
   more: number;
 }
 
-export interface BlockResult {
+export interface LineBlockResult {
   readonly lines: number;
   /** Fingerprints of the block's ids, as alternating high and low words. */
   readonly ids: Uint32Array<ArrayBuffer>;
   readonly problems: readonly LineProblem[];
 }
 
-export interface CheckerTotals {
+export interface LineCheckerTotals {
   readonly sum: Float64Array;
   readonly numbers: readonly FieldNumberCounts[];
 }
@@ -41,15 +41,15 @@ export class LineChecker {
   private readonly fingerprint = new IdFingerprint();
   private ids = new Uint32Array(2 * 4_096);
 
-  check(block: LineBlock): BlockResult {
+  check(block: LineBlock): LineBlockResult {
     const { digest, scanner, fingerprint } = this;
     const { buffer } = block;
     const kinds = new Map<string, LineProblem[]>();
     const problem = (line: number, what: string, kind: string): void => {
       const same = kinds.get(kind);
       if (same === undefined) kinds.set(kind, [{ line, what, kind, more: 0 }]);
-      else if (same.length < MAX_LISTED_PER_KIND) same.push({ line, what, kind, more: 0 });
-      else same[MAX_LISTED_PER_KIND - 1].more++;
+      else if (same.length < MAX_LISTED_PROBLEMS_PER_KIND) same.push({ line, what, kind, more: 0 });
+      else same[MAX_LISTED_PROBLEMS_PER_KIND - 1].more++;
     };
     let ids = 0;
     const lines = forEachLineInBlock(block, (start, end, line) => {
@@ -80,7 +80,7 @@ export class LineChecker {
     return { lines, ids: this.ids.slice(0, 2 * ids), problems: [...kinds.values()].flat() };
   }
 
-  totals(): CheckerTotals {
+  totals(): LineCheckerTotals {
     return { sum: this.digest.sum(), numbers: this.scanner.numbers.all() };
   }
 }

@@ -27,7 +27,7 @@ export interface LineBlock {
  * @param buffer allocates at least the given number of bytes for the next block. The block's consumer then owns that
  * memory
  */
-export async function* lineBlocks(
+export async function* splitIntoLineBlocks(
   chunks: AsyncIterable<Buffer>,
   buffer: (bytes: number) => Buffer,
 ): AsyncGenerator<LineBlock> {
@@ -80,7 +80,7 @@ export async function forEachLine(
     spare = undefined;
     return given;
   };
-  for await (const block of lineBlocks(chunks, memory)) {
+  for await (const block of splitIntoLineBlocks(chunks, memory)) {
     lines += forEachLineInBlock(block, (start, end, line) => onLine(block.buffer, start, end, lines + line));
     spare = block.buffer;
     onBlock(block.length);

@@ -1,6 +1,6 @@
 /** Classifies a zip archive's members by path, according to the layout of `convex export`. */
 import type { Archive, ArchiveMember } from "./archive";
-import type { Problem } from "./types";
+import type { SnapshotProblem } from "./types";
 
 export const STORAGE_TABLE = "_storage";
 export const TABLE_LIST_PATH = "_tables/documents.jsonl";
@@ -16,7 +16,7 @@ export interface SnapshotMembers {
   readonly files: ReadonlyMap<string, ArchiveMember>;
   /** The export's README.md. Its integrity is checked, but not its text. */
   readonly notes: readonly ArchiveMember[];
-  readonly problems: readonly Problem[];
+  readonly problems: readonly SnapshotProblem[];
 }
 
 /** Matches a table's documents or schema file, with any name that Convex allows for a user table. */
@@ -31,7 +31,7 @@ export function classifyMembers({ members }: Archive): SnapshotMembers {
   const schemas = new Map<string, ArchiveMember>();
   const files = new Map<string, ArchiveMember>();
   const notes: ArchiveMember[] = [];
-  const problems: Problem[] = [];
+  const problems: SnapshotProblem[] = [];
   let list: ArchiveMember | undefined;
   let storage: ArchiveMember | undefined;
   for (const member of members) {

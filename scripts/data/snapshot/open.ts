@@ -1,7 +1,7 @@
 /** Opens a snapshot for reading: its documents by table, its stored files. */
 import { openArchive, type Archive, type ArchiveMember } from "./archive";
 import { readMemberContents } from "./contents";
-import { lineBlocks, forEachLineInBlock } from "./lines";
+import { splitIntoLineBlocks, forEachLineInBlock } from "./lines";
 import { classifyMembers, STORAGE_TABLE } from "./members";
 import { DocumentScanner } from "./scanner";
 import { SnapshotError, type Snapshot, type SnapshotDocument } from "./types";
@@ -47,7 +47,9 @@ async function* readDocuments(archive: Archive, member: ArchiveMember | undefine
   if (member === undefined) return;
   const scanner = new DocumentScanner();
   let lines = 0;
-  for await (const block of lineBlocks(readMemberContents(archive, member), (bytes) => Buffer.allocUnsafeSlow(bytes))) {
+  for await (const block of splitIntoLineBlocks(readMemberContents(archive, member), (bytes) =>
+    Buffer.allocUnsafeSlow(bytes),
+  )) {
     const documents: SnapshotDocument[] = [];
     lines += forEachLineInBlock(block, (start, end, line) => {
       const sound = scanner.scan(block.buffer, start, end);

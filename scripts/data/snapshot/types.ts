@@ -2,7 +2,7 @@
 import type { Progress } from "../../command/progress";
 
 /** A defect found in a snapshot, with its location and fix. */
-export interface Problem {
+export interface SnapshotProblem {
   /**
    * Location of the defect, such as "bingx_trades/documents.jsonl line 17", "_storage/kg2….bin" or "bytes 120 to 180 of
    * the file".
@@ -45,7 +45,7 @@ export interface SnapshotReport {
   /** Summary of the stored files, or undefined if the snapshot was exported without them. */
   readonly files: SnapshotFiles | undefined;
   /** Defects found. Empty if the snapshot passed every offline check. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly SnapshotProblem[];
 }
 
 export interface SnapshotOptions {
@@ -99,7 +99,7 @@ export class SnapshotError extends Error {
   override readonly name = "SnapshotError";
   constructor(
     readonly path: string,
-    readonly problem: Problem,
+    readonly problem: SnapshotProblem,
     /** True if the file was read and is corrupt; false if it could not be read. */
     readonly isCorrupt: boolean = true,
   ) {

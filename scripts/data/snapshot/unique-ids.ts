@@ -7,7 +7,7 @@ import { readMemberContents } from "./contents";
 import { IdFingerprint, IdTable } from "./id-table";
 import { forEachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
-import { readRecordingDamage, type ValidationContext } from "./validate-documents";
+import { readMemberOrReportCorruption, type ValidationContext } from "./validate-documents";
 
 /** Limit on the suspected duplicates that are confirmed individually. With more, the snapshot is corrupt anyway. */
 const MAX_SUSPECTED_DUPLICATES = 10_000;
@@ -63,7 +63,7 @@ export class DuplicateIdDetector {
     const fingerprint = new IdFingerprint();
     for (const member of members) {
       const scanner = new DocumentScanner();
-      await readRecordingDamage(reading, member, () =>
+      await readMemberOrReportCorruption(reading, member, () =>
         forEachLine(readMemberContents(reading.archive, member, reading.signal), (window, start, end, line) => {
           if (!scanner.scan(window, start, end) || scanner.idStart === -1) return;
           const { idStart, idEnd } = scanner;

@@ -1,10 +1,10 @@
 /** Validates a documents.jsonl: each line's syntax, `_id`, `_creationTime` and number types. */
 import type { Archive, ArchiveMember } from "./archive";
-import type { BlockChecker } from "./checkers";
+import type { LineBlockChecker } from "./checkers";
 import { readMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
-import type { BlockResult } from "./line-checker";
-import { lineBlocks, LineTooLong } from "./lines";
+import type { LineBlockResult } from "./line-checker";
+import { splitIntoLineBlocks, LineTooLong } from "./lines";
 import { isRewrittenByJsonTool, mergeFieldCounts } from "./number-kinds";
 import type { ProblemCollector } from "./problems";
 import { SnapshotError } from "./types";
@@ -20,7 +20,7 @@ export interface ValidationContext {
   readonly advance: (bytes: number) => void;
 }
 
-export const MODIFIED_SNAPSHOT_FIX =
+export const MODIFIED_SNAPSHOT_ADVICE =
   "Export again; a snapshot that was changed by hand or by a JSON tool must not be imported";
 
 /**
@@ -31,11 +31,11 @@ export async function validateDocuments(
   reading: ValidationContext,
   member: ArchiveMember,
   ids: DuplicateIdDetector,
-  checkers: BlockChecker,
+  checkers: LineBlockChecker,
 ): Promise<{ documents: number; digest: string } | undefined> {
   const { problems, archive, signal, acceptMixedNumbers, advance } = reading;
   let documents = 0;
-  const absorb = ({ lines, ids: fingerprints, problems: found }: BlockResult): void => {
+  const absorb = ({ lines, ids: fingerprints, problems: found }: LineBlockResult): void => {
     for (let at = 0; at < fingerprints.length; at += 2) ids.add(fingerprints[at], fingerprints[at + 1]);
     for (const { line, what, kind, more } of found)
       problems.add(
@@ -43,7 +43,7 @@ export async function validateDocuments(
         {
           place: `${member.name} line ${documents + line}`,
           what,
-          fix: MODIFIED_SNAPSHOT_FIX,
+          fix: MODIFIED_SNAPSHOT_ADVICE,
           ...(more > 0 ? { more } : {}),
         },
         kind,
@@ -57,15 +57,15 @@ export async function validateDocuments(
     return given !== undefined && given.length >= bytes ? given : Buffer.allocUnsafeSlow(bytes);
   };
   // Consume results in block order, because line numbers continue across blocks.
-  const waiting: ReturnType<BlockChecker["check"]>[] = [];
+  const waiting: ReturnType<LineBlockChecker["check"]>[] = [];
   const take = async (): Promise<void> => {
     const { result, buffer } = await waiting.shift()!;
     spare.push(buffer);
     absorb(result);
   };
-  const read = await readRecordingDamage(reading, member, async () => {
+  const read = await readMemberOrReportCorruption(reading, member, async () => {
     try {
-      for await (const block of lineBlocks(readMemberContents(archive, member, signal), memory)) {
+      for await (const block of splitIntoLineBlocks(readMemberContents(archive, member, signal), memory)) {
         const { length } = block;
         waiting.push(checkers.check(block));
         if (waiting.length > checkers.maxPendingBlocks) await take();
@@ -96,7 +96,7 @@ export async function validateDocuments(
  * Runs `read` on a zip member. Corruption is recorded as a problem instead of thrown, so that validation continues with
  * the next member.
  */
-export async function readRecordingDamage<T>(
+export async function readMemberOrReportCorruption<T>(
   { problems, signal }: ValidationContext,
   member: ArchiveMember,
   read: () => Promise<T>,
@@ -107,7 +107,7 @@ export async function readRecordingDamage<T>(
     if (signal?.aborted) throw error;
     if (error instanceof SnapshotError) problems.add(member.name, error.problem);
     else if (error instanceof LineTooLong)
-      problems.add(member.name, { place: member.name, what: error.message, fix: MODIFIED_SNAPSHOT_FIX });
+      problems.add(member.name, { place: member.name, what: error.message, fix: MODIFIED_SNAPSHOT_ADVICE });
     else throw error;
     return undefined;
   }

@@ -1,7 +1,7 @@
 /** Validates a snapshot's stored files against their rows: missing and extra files, sizes and SHA-256. */
 import { createHash } from "node:crypto";
 import type { ArchiveMember } from "./archive";
-import type { BlockChecker } from "./checkers";
+import type { LineBlockChecker } from "./checkers";
 import { readMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import { forEachLine } from "./lines";
@@ -10,7 +10,7 @@ import { DocumentScanner } from "./scanner";
 import { parseStorageRow, type StorageRow } from "./storage-row";
 import type { SnapshotFiles } from "./types";
 import type { DuplicateIdDetector } from "./unique-ids";
-import { readRecordingDamage, validateDocuments, type ValidationContext } from "./validate-documents";
+import { readMemberOrReportCorruption, validateDocuments, type ValidationContext } from "./validate-documents";
 
 /** Number of files read concurrently. Decompression runs in Node's thread pool, which has four threads. */
 const MAX_CONCURRENT_FILES = 3;
@@ -24,7 +24,7 @@ export async function validateFiles(
     ids,
     checkers,
     required,
-  }: { readonly ids: DuplicateIdDetector; readonly checkers: BlockChecker; readonly required: boolean },
+  }: { readonly ids: DuplicateIdDetector; readonly checkers: LineBlockChecker; readonly required: boolean },
 ): Promise<SnapshotFiles | undefined> {
   const { problems } = reading;
   const report = (place: string, what: string, kind?: string): void =>
@@ -45,7 +45,7 @@ export async function validateFiles(
     const before = problems.all().length;
     await validateDocuments(reading, storage, ids, checkers);
     const scanner = new DocumentScanner();
-    await readRecordingDamage(reading, storage, () =>
+    await readMemberOrReportCorruption(reading, storage, () =>
       forEachLine(readMemberContents(reading.archive, storage, reading.signal), (buffer, start, end, line) => {
         if (!scanner.scan(buffer, start, end)) return; // validateDocuments has already reported this line.
         const row = parseStorageRow(buffer.toString("utf8", start, end));
@@ -67,7 +67,7 @@ export async function validateFiles(
         "surplus",
       );
     const hash = createHash("sha256");
-    const read = await readRecordingDamage(reading, member, async () => {
+    const read = await readMemberOrReportCorruption(reading, member, async () => {
       for await (const chunk of readMemberContents(reading.archive, member, reading.signal)) {
         hash.update(chunk);
         reading.advance(chunk.length);

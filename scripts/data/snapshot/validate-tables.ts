@@ -3,7 +3,7 @@ import type { ArchiveMember } from "./archive";
 import { readMemberContents } from "./contents";
 import { forEachLine } from "./lines";
 import { TABLE_LIST_PATH, type SnapshotMembers } from "./members";
-import { readRecordingDamage, type ValidationContext } from "./validate-documents";
+import { readMemberOrReportCorruption, type ValidationContext } from "./validate-documents";
 
 export async function checkTableList(reading: ValidationContext, { list, tables }: SnapshotMembers): Promise<void> {
   const { problems } = reading;
@@ -45,7 +45,7 @@ export async function checkTableList(reading: ValidationContext, { list, tables 
         "missing",
       );
   };
-  const read = await readRecordingDamage(reading, list, () =>
+  const read = await readMemberOrReportCorruption(reading, list, () =>
     forEachLine(readMemberContents(reading.archive, list, reading.signal), check, reading.advance),
   );
   // If the list is corrupt, a table that seems unlisted may be in the unreadable part.
@@ -72,7 +72,7 @@ function parseTableListRow(text: string): { name: string; id: number } | string 
 
 /** Checks only the size and CRC-32 of a zip member whose content an import ignores. */
 export async function checkMemberIntegrity(reading: ValidationContext, member: ArchiveMember): Promise<void> {
-  await readRecordingDamage(reading, member, async () => {
+  await readMemberOrReportCorruption(reading, member, async () => {
     for await (const chunk of readMemberContents(reading.archive, member, reading.signal))
       reading.advance(chunk.length);
   });
@@ -96,7 +96,7 @@ export async function checkSchema(
       fix,
     });
   let first: string | undefined;
-  const read = await readRecordingDamage(reading, member, () =>
+  const read = await readMemberOrReportCorruption(reading, member, () =>
     forEachLine(
       readMemberContents(reading.archive, member, reading.signal),
       (window, start, end, line) => void (line === 1 && (first = window.toString("utf8", start, end).trim())),

@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { silentProgress } from "../../command/progress";
 import { errorMessage } from "../../command/format";
 import { openArchive, type Archive } from "./archive";
-import { createBlockChecker } from "./checkers";
+import { createLineBlockChecker } from "./checkers";
 import { classifyMembers } from "./members";
 import { ProblemCollector } from "./problems";
 import { SnapshotError, type SnapshotOptions, type SnapshotReport } from "./types";
@@ -57,7 +57,7 @@ async function validateArchive(
     acceptMixedNumbers,
     advance: (bytes) => step.advance(bytes),
   };
-  const checkers = createBlockChecker([...members.tables.values()].reduce((sum, { bytes }) => sum + bytes, 0));
+  const checkers = createLineBlockChecker([...members.tables.values()].reduce((sum, { bytes }) => sum + bytes, 0));
   try {
     const ids = new DuplicateIdDetector();
     for (const note of members.notes) await checkMemberIntegrity(reading, note);

@@ -14,7 +14,7 @@ export interface AdoptionProblem {
 }
 
 /** The pre-adoption Nomad agent that still runs on a server. */
-export interface FormerAgent {
+export interface PreAdoptionNomadAgent {
   readonly node: string;
   /** The agent's current node name in Nomad. */
   readonly name: string;
@@ -29,7 +29,7 @@ export interface AdoptionPlan {
   readonly env: Environment;
   /** True if some servers already run the platform's agent, so that the former cluster can no longer be inspected. */
   readonly resumed: boolean;
-  readonly agents: readonly FormerAgent[];
+  readonly agents: readonly PreAdoptionNomadAgent[];
   /** The cluster's existing jobs. `id` is `namespace/job`, and `nodes` are the nodes that run its allocations. */
   readonly jobs: readonly { readonly id: string; readonly nodes: readonly string[] }[];
   /** Nomad clients other than the platform's three nodes. */
@@ -53,17 +53,17 @@ export async function planAdoption(
   if (!env.nomad.adopt) return undefined;
   const surveys = await Promise.all(
     [...env.nodes, env.witness].map(
-      async ({ name }) => [name, await runScript(machine(name), surveyScript(env, name), options)] as const,
+      async ({ name }) => [name, await runScript(machine(name), buildNomadSurveyScript(env, name), options)] as const,
     ),
   );
-  return parseSurveys(env, Object.fromEntries(surveys));
+  return parseNomadSurveys(env, Object.fromEntries(surveys));
 }
 
 /**
  * Returns the shell script that reports a node's existing Nomad agent and its cluster.
  * @param root prefix of every path, for tests
  */
-export function surveyScript(env: Environment, name: string, root: string = ""): string {
+export function buildNomadSurveyScript(env: Environment, name: string, root: string = ""): string {
   return [
     "set -eu",
     "export LC_ALL=C",
@@ -77,8 +77,8 @@ export function surveyScript(env: Environment, name: string, root: string = ""):
   ].join("\n");
 }
 
-/** @param surveys output lines of `surveyScript`, by node */
-export function parseSurveys(
+/** @param surveys output lines of `buildNomadSurveyScript`, by node */
+export function parseNomadSurveys(
   env: Environment,
   surveys: Readonly<Record<string, readonly string[]>>,
 ): AdoptionPlan | undefined {
@@ -132,7 +132,7 @@ const formatSection = (title: string, items: readonly string[]): string[] => [
   ...(items.length > 0 ? items : ["none"]).map((item) => `  ${item}`),
 ];
 
-function formatAgent({ node, name, version, unit, files }: FormerAgent, { versions }: Environment): string {
+function formatAgent({ node, name, version, unit, files }: PreAdoptionNomadAgent, { versions }: Environment): string {
   const next = versions.nomad.version;
   return [
     `${node}: ${unit} is replaced`,
@@ -143,7 +143,7 @@ function formatAgent({ node, name, version, unit, files }: FormerAgent, { versio
 }
 
 /** Formats one line per changed setting, with the nodes that it applies to. */
-function formatChangedSettings(agents: readonly FormerAgent[]): string[] {
+function formatChangedSettings(agents: readonly PreAdoptionNomadAgent[]): string[] {
   const byNode = agents.map(({ node, replaced }) => ({ node, lines: replaced.map(formatReplacedSetting) }));
   return [...new Set(byNode.flatMap(({ lines }) => lines))].sort().map((line) => {
     const nodes = byNode.filter(({ lines }) => lines.includes(line)).map(({ node }) => node);

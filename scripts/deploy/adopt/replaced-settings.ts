@@ -5,7 +5,7 @@ import { nomadAgentConfig, nomadAgentSecrets } from "../../../constructs/cluster
 import type { Environment } from "../../../environments/schema";
 
 /** A Nomad setting's dotted path and value, as the shell function `list_config` prints them. */
-export type Setting = readonly [path: string, value: string];
+export type NomadAgentSetting = readonly [path: string, value: string];
 
 export interface ReplacedSetting {
   readonly path: string;
@@ -27,7 +27,11 @@ const RESERVED_FIELDS: Readonly<Record<string, string>> = {
   "client.reserved.disk": "disk",
 };
 
-export function findReplacedSettings(env: Environment, name: string, settings: readonly Setting[]): ReplacedSetting[] {
+export function findReplacedSettings(
+  env: Environment,
+  name: string,
+  settings: readonly NomadAgentSetting[],
+): ReplacedSetting[] {
   const platform = readPlatformSettings(env, name);
   return settings.flatMap(([path, from]): ReplacedSetting[] => {
     // `client.enabled = true` never changes: a witness that was a Nomad client remains a client.
@@ -65,7 +69,7 @@ function readPlatformSettings(env: Environment, name: string): Map<string, strin
   );
 }
 
-function flatten(value: unknown, path: string): Setting[] {
+function flatten(value: unknown, path: string): NomadAgentSetting[] {
   if (value === undefined) return [];
   if (Array.isArray(value))
     return typeof value[0] === "object"

@@ -6,10 +6,10 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { synthesizeCached, type SynthResult } from "../../systems/terraform/synth-cache";
 import { Terraform, type StackId } from "../../systems/terraform/terraform";
 import { errorMessage } from "../../command/format";
-import { createFolderPlanner } from "./folder-planner";
-import { planFile, planAndDescribeStack, withPlanFolder, type Planner } from "./planner";
-import { formatDiffComment, formatDiffText, diffExitCode, type Diff, type StackOutcome } from "./report";
-import { createActionFactory } from "../../systems/command-context";
+import { createSavedPlanReader } from "./folder-planner";
+import { planFilePath, planAndDescribeStack, withTemporaryPlanFolder, type StackPlanner } from "./planner";
+import { formatDiffComment, formatDiffText, diffExitCode, type EnvironmentDiff, type StackPlanOutcome } from "./report";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseStackNames } from "../stack-names";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
@@ -18,7 +18,7 @@ export interface DiffDependencies extends CommandIo {
   /** Synthesizes the stacks. @default cached synthesis into the environment's output folder */
   readonly synthesize?: (env: Environment) => Promise<SynthResult>;
   /** Creates the function that plans a stack. @default runs `terraform plan` */
-  readonly planner?: (env: Environment) => Planner;
+  readonly planner?: (env: Environment) => StackPlanner;
 }
 
 interface Flags {
@@ -30,7 +30,7 @@ interface Flags {
 
 export function diffCommand(environment: () => Environment, io: DiffDependencies = {}): Command {
   const { synthesize = synthesizeCached, planner = terraformPlanner } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   return declareExitCodes(new Command("diff"), {
     onError: EXIT.failed,
     meanings: "0 no changes, 2 changes, 1 guardrail violation or failed plan",
@@ -58,7 +58,7 @@ export function diffCommand(environment: () => Environment, io: DiffDependencies
       run(async ({ env, printResult }, names: readonly string[], { comment, revision, save, from }: Flags) => {
         const diff = await computeDiff(env, parseStackNames(names), {
           synthesize,
-          planner: from === undefined ? planner(env) : createFolderPlanner(from),
+          planner: from === undefined ? planner(env) : createSavedPlanReader(from),
           save,
         });
         if (comment !== undefined) writeFileSync(comment, formatDiffComment(diff, { revision }));
@@ -70,7 +70,7 @@ export function diffCommand(environment: () => Environment, io: DiffDependencies
 
 interface DiffOptions {
   readonly synthesize: (env: Environment) => Promise<SynthResult>;
-  readonly planner: Planner;
+  readonly planner: StackPlanner;
   /** Folder in which to save the plan files. @default the plans are discarded */
   readonly save: string | undefined;
 }
@@ -79,7 +79,7 @@ async function computeDiff(
   env: Environment,
   ids: readonly StackId[],
   { synthesize, planner, save }: DiffOptions,
-): Promise<Diff> {
+): Promise<EnvironmentDiff> {
   let made: SynthResult;
   try {
     made = await synthesize(env);
@@ -90,13 +90,15 @@ async function computeDiff(
       guardrails: { broken: errorMessage(error) },
     };
   }
-  const all = (folder: string): Promise<StackOutcome[]> =>
-    Promise.all(ids.map((stack) => planAndDescribeStack(stack, made.stacks[stack], planner, planFile(folder, stack))));
-  const stacks = await (save === undefined ? withPlanFolder(env, all) : all(save));
+  const all = (folder: string): Promise<StackPlanOutcome[]> =>
+    Promise.all(
+      ids.map((stack) => planAndDescribeStack(stack, made.stacks[stack], planner, planFilePath(folder, stack))),
+    );
+  const stacks = await (save === undefined ? withTemporaryPlanFolder(env, all) : all(save));
   return { environment: env.name, stacks, guardrails: { held: made.held } };
 }
 
-function terraformPlanner(env: Environment): Planner {
+function terraformPlanner(env: Environment): StackPlanner {
   const terraform = new Terraform(env);
   return (stack, file) => terraform.plan(stack, file);
 }

@@ -7,11 +7,11 @@ import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contra
 import { isRecord, parseJson } from "../../command/json";
 import { joinWithAnd } from "../preview/shared-text";
 import { z } from "zod";
-import { describeRolloutEffect, describeJobChanges, describeListChange, type Json } from "./job-changes";
+import { describeRolloutEffect, describeJobChanges, describeListChange, type JsonObject } from "./job-changes";
 import { isSameJson } from "./json-diff";
 import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
-import { isSecretName, withoutSecrets } from "./secrets";
-import { formatValueChange, describeHiddenChange, formatValue } from "./value-changes";
+import { isSecretName, redactRecognizedSecrets } from "./secrets";
+import { formatValueChange, describeChangeWithoutValues, formatValue } from "./value-changes";
 
 const changeSchema = z.object({
   address: z.string(),
@@ -27,7 +27,7 @@ const changeSchema = z.object({
 });
 export type DescribedChange = Readonly<z.output<typeof changeSchema>>;
 
-export const describedStackSchema = z.object({
+export const stackPlanDescriptionSchema = z.object({
   stack: z.string(),
   changes: z.array(changeSchema).readonly(),
   outputs: z.array(z.string()).readonly(),
@@ -35,7 +35,7 @@ export const describedStackSchema = z.object({
   notes: z.array(z.string()).readonly().optional(),
 });
 
-export interface DescribedStack {
+export interface StackPlanDescription {
   readonly stack: string;
   readonly changes: readonly DescribedChange[];
   readonly outputs: readonly string[];
@@ -53,9 +53,9 @@ const NON_SECRET_VARIABLES: ReadonlySet<string> = new Set([MARKET_VARIABLE, ...T
 export function describePlan(
   { stack, changes, outputs, deferred, complete, failedChecks }: StackPlan,
   paths: ReadonlyMap<string, string>,
-): DescribedStack {
+): StackPlanDescription {
   const notes = [
-    ...failedChecks.map((failed) => `a check fails: ${withoutSecrets(failed)}`),
+    ...failedChecks.map((failed) => `a check fails: ${redactRecognizedSecrets(failed)}`),
     ...deferred.map((address) => `${address} can only be planned after this apply: plan again then`),
     ...(complete || deferred.length > 0 ? [] : ["this is a partial plan (-target): other changes are not shown"]),
   ];
@@ -153,7 +153,7 @@ function jobNameFromAddress(address: string): string {
   return address.slice(address.lastIndexOf("nomad_job.") + "nomad_job.".length);
 }
 
-function parseJobspec({ jobspec }: Readonly<Record<string, unknown>>): Json | undefined {
+function parseJobspec({ jobspec }: Readonly<Record<string, unknown>>): JsonObject | undefined {
   const spec = typeof jobspec === "string" ? parseJson(jobspec) : undefined;
   return isRecord(spec) ? spec : undefined;
 }
@@ -189,7 +189,7 @@ function describeJobResource({
 }
 
 /** Returns whether a job declares a host volume, which ties its data to one node. */
-function hasHostVolume({ TaskGroups: groups }: Json): boolean {
+function hasHostVolume({ TaskGroups: groups }: JsonObject): boolean {
   return (
     Array.isArray(groups) &&
     groups.some((group) => isRecord(group) && isRecord(group.Volumes) && Object.keys(group.Volumes).length > 0)
@@ -220,7 +220,7 @@ function describeVariableChanges({ before, after }: PlannedChange): string[] {
   const [was, is] = [before.items, after.items].map((items) => (isRecord(items) ? items : {}));
   return [...new Set([...Object.keys(was), ...Object.keys(is)])].sort().flatMap((key) => {
     if (isSameJson(was[key], is[key])) return [];
-    if (!open || isSecretName(key)) return [describeHiddenChange(key, was[key], is[key])];
+    if (!open || isSecretName(key)) return [describeChangeWithoutValues(key, was[key], is[key])];
     if (was[key] === undefined) return [`${key} is new: ${formatValue(is[key])}`];
     if (is[key] === undefined) return [`${key} is removed (was ${formatValue(was[key])})`];
     const list = [was[key], is[key]].some((value) => String(value).includes(","))

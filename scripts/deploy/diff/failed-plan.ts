@@ -2,14 +2,18 @@
 import { PROTECTED_RESOURCES, protectedResource } from "../../../constructs/guardrails/protected";
 import { RunFailed } from "../../systems/run";
 import { errorMessage } from "../../command/format";
-import type { StackOutcome } from "./report";
-import { withoutSecrets } from "./secrets";
+import type { StackPlanOutcome } from "./report";
+import { redactRecognizedSecrets } from "./secrets";
 
 /**
  * Returns the plan's error, and the protected resources that it would have destroyed.
  * @param paths maps each resource address to its construct path
  */
-export function describeFailedPlan(stack: string, error: unknown, paths: ReadonlyMap<string, string>): StackOutcome {
+export function describeFailedPlan(
+  stack: string,
+  error: unknown,
+  paths: ReadonlyMap<string, string>,
+): StackPlanOutcome {
   const output = error instanceof RunFailed ? stripErrorFrames(error.transcript) : errorMessage(error);
   const refused = [...output.replace(/\s+/g, " ").matchAll(/Resource (\S+) has lifecycle\.prevent_destroy set/g)].map(
     ([, address]) => {
@@ -21,7 +25,7 @@ export function describeFailedPlan(stack: string, error: unknown, paths: Readonl
       return { what: type === "nomad_job" ? `job ${name}` : address, loss };
     },
   );
-  return { outcome: "failed", stack, problem: withoutSecrets(extractErrors(output)), refused };
+  return { outcome: "failed", stack, problem: redactRecognizedSecrets(extractErrors(output)), refused };
 }
 
 /** Removes the box-drawing characters that Terraform prints around its errors. */

@@ -7,13 +7,13 @@ import { join } from "node:path";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { parseJson } from "../../command/json";
 import { decoded } from "../../../contracts/text-file";
-import type { Planner } from "./planner";
+import type { StackPlanner } from "./planner";
 
 /**
  * Returns a planner that reads each stack's plan from `folder`.
  * @throws Error if the folder is missing, or has files but no plan, which would otherwise be reported as "no change"
  */
-export function createFolderPlanner(folder: string): Planner {
+export function createSavedPlanReader(folder: string): StackPlanner {
   const files = listPlanFolder(folder);
   const names = STACK_IDS.map((stack) => `${stack}.json`);
   const write = (stack: string): string => `terraform show -json <plan> > ${join(folder, `${stack}.json`)}`;

@@ -7,10 +7,10 @@ import { joinWithAnd } from "../preview/shared-text";
 import { pluralize } from "../../command/format";
 import { isRecord } from "../../command/json";
 import { findChangedLeaves, type LeafChange } from "./json-diff";
-import { isSecretName, withoutSecrets } from "./secrets";
+import { isSecretName, redactRecognizedSecrets } from "./secrets";
 import {
   formatValueChange,
-  describeHiddenChange,
+  describeChangeWithoutValues,
   describeImageChange,
   formatBeforeAndAfter,
   describeTemplateChange,
@@ -23,7 +23,7 @@ export interface JobChangeDescription {
   readonly movesData?: true;
 }
 
-export type Json = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Location of a changed field: in the job, in a group, or in a task. */
 interface FieldLocation {
@@ -33,7 +33,7 @@ interface FieldLocation {
 }
 
 /** Describes each difference between two versions of a job, without duplicates. */
-export function describeJobChanges(before: Json, after: Json): JobChangeDescription[] {
+export function describeJobChanges(before: JsonObject, after: JsonObject): JobChangeDescription[] {
   const severalTasks = countTasks(before) > 1 || countTasks(after) > 1;
   const sentences = findChangedLeaves(before, after).flatMap((leaf) =>
     describeLeafChange(leaf, locateField(leaf.path, severalTasks)),
@@ -41,7 +41,7 @@ export function describeJobChanges(before: Json, after: Json): JobChangeDescript
   return sentences.filter(({ text }, index) => sentences.findIndex((other) => other.text === text) === index);
 }
 
-function countTasks(job: Json): number {
+function countTasks(job: JsonObject): number {
   return toRecordList(job.TaskGroups).reduce((sum, group) => sum + toRecordList(group.Tasks).length, 0);
 }
 
@@ -184,7 +184,10 @@ function describeLeafChange(leaf: LeafChange, { of, key }: FieldLocation): JobCh
   // A guardrail keeps secrets out of jobs, but a job deployed without that guardrail may contain one.
   if (isSecretName(key.at(-1)!))
     return [
-      { text: of + describeHiddenChange(key.join(".").replace(/^Env\./, "environment "), leaf.before, leaf.after) },
+      {
+        text:
+          of + describeChangeWithoutValues(key.join(".").replace(/^Env\./, "environment "), leaf.before, leaf.after),
+      },
     ];
   const path = key.join("/");
   for (const [pattern, words] of DESCRIPTION_RULES) {
@@ -213,7 +216,7 @@ function describeItemChange(
 
 const formatVolume = ({ Type, Source }: Record<string, unknown>): string => [Type, Source].filter(Boolean).join(" ");
 const formatCommand = (value: unknown): string =>
-  value === undefined ? "the image's default" : `\`${withoutSecrets([value].flat().join(" "))}\``;
+  value === undefined ? "the image's default" : `\`${redactRecognizedSecrets([value].flat().join(" "))}\``;
 
 /**
  * Describes a changed constraint. Changing the node that a job is pinned to sets `movesData`, because its volume stays
@@ -240,7 +243,7 @@ function describeConstraintChange(
 /**
  * Describes how Nomad rolls out a job change, and whether that interrupts the service. Undefined if nothing changed.
  */
-export function describeRolloutEffect(before: Json, after: Json): string | undefined {
+export function describeRolloutEffect(before: JsonObject, after: JsonObject): string | undefined {
   const [group] = toRecordList(after.TaskGroups);
   if (!group || describeJobChanges(before, after).length === 0) return undefined;
   const { Canary: canaries = 0 } = (group.Update ?? {}) as { Canary?: number };
@@ -253,7 +256,7 @@ export function describeRolloutEffect(before: Json, after: Json): string | undef
     : "the allocation is stopped, then replaced: a short interruption";
 }
 
-function isCountOnlyChange(before: Json, after: Json): boolean {
+function isCountOnlyChange(before: JsonObject, after: JsonObject): boolean {
   const leaves = findChangedLeaves(before, after);
   return leaves.every(({ path }) => path.at(-1) === "Count");
 }

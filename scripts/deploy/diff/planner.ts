@@ -7,16 +7,16 @@ import type { StackId } from "../../systems/terraform/terraform";
 import { describePlan } from "./describe";
 import { describeFailedPlan } from "./failed-plan";
 import { readPlan } from "./plan";
-import type { StackOutcome } from "./report";
+import type { StackPlanOutcome } from "./report";
 
 /**
  * Plans a stack into `file`.
  * @returns the plan as printed by `terraform show -json`, or undefined if it has no changes
  */
-export type Planner = (stack: StackId, file: string) => Promise<unknown>;
+export type StackPlanner = (stack: StackId, file: string) => Promise<unknown>;
 
 /** Returns the path of a stack's plan file in `folder`. */
-export function planFile(folder: string, stack: string): string {
+export function planFilePath(folder: string, stack: string): string {
   return join(folder, `${stack}.tfplan`);
 }
 
@@ -27,7 +27,10 @@ const ABANDONED_AFTER_MS = 86_400_000;
  * Calls `use` with a temporary folder for plan files, and then deletes it, because plans can contain secrets.
  * Concurrent runs get separate folders.
  */
-export async function withPlanFolder<T>({ name }: Environment, use: (folder: string) => Promise<T>): Promise<T> {
+export async function withTemporaryPlanFolder<T>(
+  { name }: Environment,
+  use: (folder: string) => Promise<T>,
+): Promise<T> {
   const all = join(".gvfx", "plans", name);
   mkdirSync(all, { recursive: true, mode: 0o700 });
   // Delete the folders that killed runs left behind.
@@ -56,9 +59,9 @@ export function constructPathsByAddress({ terraform }: SynthesizedStack): Map<st
 export async function planAndDescribeStack(
   stack: StackId,
   synthesized: SynthesizedStack,
-  planner: Planner,
+  planner: StackPlanner,
   file: string,
-): Promise<StackOutcome> {
+): Promise<StackPlanOutcome> {
   const paths = constructPathsByAddress(synthesized);
   try {
     const plan = await planner(stack, file);

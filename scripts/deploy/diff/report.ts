@@ -3,13 +3,13 @@ import { gvfxInvocation } from "../../command/invocation";
 import { joinWithAnd } from "../preview/shared-text";
 import { pluralize } from "../../command/format";
 import { z } from "zod";
-import { describedStackSchema, type DescribedChange, type DescribedStack } from "./describe";
+import { stackPlanDescriptionSchema, type DescribedChange, type StackPlanDescription } from "./describe";
 import { escapeMarkdown, formatCodeBlock, truncateLinesToFit, countCodePoints, MAX_COMMENT_LENGTH } from "./markdown";
 import { PLANNED_ACTIONS, type PlannedAction } from "./plan";
 
 /** The result of planning one stack: its described plan, or the failure. */
 const outcomeSchema = z.discriminatedUnion("outcome", [
-  describedStackSchema.extend({ outcome: z.literal("planned") }),
+  stackPlanDescriptionSchema.extend({ outcome: z.literal("planned") }),
   z.object({
     outcome: z.literal("failed"),
     stack: z.string(),
@@ -19,7 +19,7 @@ const outcomeSchema = z.discriminatedUnion("outcome", [
     refused: z.array(z.object({ what: z.string(), loss: z.string() })).readonly(),
   }),
 ]);
-export type StackOutcome = Readonly<z.output<typeof outcomeSchema>>;
+export type StackPlanOutcome = Readonly<z.output<typeof outcomeSchema>>;
 
 /** Schema of the output of `gvfx diff --json`. */
 export const diffSchema = z.object({
@@ -30,16 +30,16 @@ export const diffSchema = z.object({
   guardrails: z.union([z.object({ held: z.number() }), z.object({ broken: z.string() })]),
 });
 
-export interface Diff {
+export interface EnvironmentDiff {
   readonly environment: string;
   /** The result for each stack, in dependency order. */
-  readonly stacks: readonly StackOutcome[];
+  readonly stacks: readonly StackPlanOutcome[];
   /** The number of guardrails that passed (0 if they were not counted), or the violation that prevented planning. */
   readonly guardrails: { readonly held: number } | { readonly broken: string };
 }
 
 /** Returns the hidden marker by which a later run finds and overwrites its pull request comment. */
-export function commentMarker(environment: string): string {
+export function pullRequestCommentMarker(environment: string): string {
   return `<!-- gvfx diff ${environment} -->`;
 }
 
@@ -59,17 +59,17 @@ const ACTION_LABELS: Readonly<Record<PlannedAction, { readonly sign: string; rea
  * Returns the exit code, like `terraform plan -detailed-exitcode`: 0 for no changes, 2 for changes, 1 for a guardrail
  * violation or a failed plan.
  */
-export function diffExitCode({ stacks, guardrails }: Diff): 0 | 1 | 2 {
+export function diffExitCode({ stacks, guardrails }: EnvironmentDiff): 0 | 1 | 2 {
   if ("broken" in guardrails || stacks.some(({ outcome }) => outcome === "failed")) return 1;
   return stacks.some((stack) => stack.outcome === "planned" && hasChanges(stack)) ? 2 : 0;
 }
 
-function hasChanges({ changes, outputs }: DescribedStack): boolean {
+function hasChanges({ changes, outputs }: StackPlanDescription): boolean {
   return changes.length > 0 || outputs.length > 0;
 }
 
 /** Lists the destructive changes, including those that Terraform refused, one sentence each. */
-export function listDestructiveChanges({ stacks }: Diff): string[] {
+export function listDestructiveChanges({ stacks }: EnvironmentDiff): string[] {
   return stacks.flatMap((stack) =>
     stack.outcome === "failed"
       ? stack.refused.map(
@@ -82,7 +82,7 @@ export function listDestructiveChanges({ stacks }: Diff): string[] {
 }
 
 /** Summarizes a stack's changes, such as "1 created, 2 changed" or "no change". */
-function formatChangeCounts({ changes, outputs }: DescribedStack): string {
+function formatChangeCounts({ changes, outputs }: StackPlanDescription): string {
   const counts = PLANNED_ACTIONS.flatMap((action) => {
     const n = changes.filter((change) => change.action === action).length;
     return n === 0 ? [] : [`${n} ${ACTION_LABELS[action].verb}`];
@@ -100,7 +100,7 @@ function sortDestructiveFirst(changes: readonly DescribedChange[]): DescribedCha
 }
 
 /** Formats the diff for the terminal. */
-export function formatDiffText(diff: Diff): string {
+export function formatDiffText(diff: EnvironmentDiff): string {
   const { environment, stacks, guardrails } = diff;
   const dangers = listDestructiveChanges(diff);
   if ("broken" in guardrails)
@@ -143,16 +143,16 @@ function indentText(text: string, by: string): string {
     .join("\n");
 }
 
-export interface CommentOptions {
+export interface DiffCommentOptions {
   /** The commit that was planned. */
   readonly revision?: string;
 }
 
 /** Formats the diff as a GitHub comment within the length limit. Destructive changes and failures come first. */
-export function formatDiffComment(diff: Diff, { revision }: CommentOptions = {}): string {
+export function formatDiffComment(diff: EnvironmentDiff, { revision }: DiffCommentOptions = {}): string {
   const { environment, stacks, guardrails } = diff;
   const broken = "broken" in guardrails;
-  const title = [commentMarker(environment), `## Plan of ${escapeMarkdown(environment)}`];
+  const title = [pullRequestCommentMarker(environment), `## Plan of ${escapeMarkdown(environment)}`];
   const table = broken
     ? []
     : [
@@ -221,11 +221,11 @@ export function formatDiffComment(diff: Diff, { revision }: CommentOptions = {})
 }
 
 /** Returns the `gvfx diff` command that reproduces this diff. */
-export function diffCommandLine(environment: string, stacks: readonly Pick<StackOutcome, "stack">[]): string {
+export function diffCommandLine(environment: string, stacks: readonly Pick<StackPlanOutcome, "stack">[]): string {
   return `${gvfxInvocation(environment)} diff ${stacks.map(({ stack }) => stack).join(" ")}`.trimEnd();
 }
 
-function formatStackMarkdown({ changes, outputs, notes = [] }: DescribedStack): string[] {
+function formatStackMarkdown({ changes, outputs, notes = [] }: StackPlanDescription): string[] {
   return [
     ...notes.map((note) => `- ⚠️ ${escapeMarkdown(note)}`),
     ...sortDestructiveFirst(changes).flatMap((change) => [

@@ -33,7 +33,7 @@ export function isSecretName(name: string): boolean {
 }
 
 /** Replaces each recognized secret in the text with "(secret)". */
-export function withoutSecrets(text: string): string {
+export function redactRecognizedSecrets(text: string): string {
   const named = text
     .replace(PRIVATE_KEY, REDACTED)
     .replace(URL_CREDENTIALS, `$1${REDACTED}@`)

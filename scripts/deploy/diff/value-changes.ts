@@ -5,7 +5,7 @@ import { secretVariable } from "../../../contracts/secrets";
 import { joinWithAnd } from "../preview/shared-text";
 import { isRecord } from "../../command/json";
 import { pluralize } from "../../command/format";
-import { withoutSecrets } from "./secrets";
+import { redactRecognizedSecrets } from "./secrets";
 
 /** Length at which a displayed value is truncated, to keep the pull request comment readable. */
 const MAX_VALUE_LENGTH = 80;
@@ -36,12 +36,12 @@ export function formatBeforeAndAfter(before: string, after: string): string {
 }
 
 /** Reports that a value is new, removed or changed, without showing it. */
-export function describeHiddenChange(what: string, before: unknown, after: unknown): string {
+export function describeChangeWithoutValues(what: string, before: unknown, after: unknown): string {
   return `${what} ${(before ?? undefined) === undefined ? "is new" : (after ?? undefined) === undefined ? "is removed" : "changes"} (value not shown)`;
 }
 
 function toRedactedLine(value: unknown): string {
-  const text = withoutSecrets(typeof value === "string" ? value : JSON.stringify(value));
+  const text = redactRecognizedSecrets(typeof value === "string" ? value : JSON.stringify(value));
   // Escape invisible characters, which could disguise the text or control the terminal.
   return text
     .replace(/\s+/g, " ")

@@ -15,16 +15,16 @@ import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { imageLockPath, updateImageLock } from "../../systems/image-lock";
 import type { RegistryClient } from "../../systems/registry";
-import { requirePlatform } from "../images/platform";
+import { requireImagePlatform } from "../images/platform";
 import { parseImageLocation } from "../images/reference";
 
-export type OpenRegistry = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
+export type RegistryClientFactory = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
 
 /**
  * Returns the tag to resolve for an unpinned image: the lock's `source`, else the tag that the platform is tested with,
  * else "latest".
  */
-export function tagToPin(role: ImageRole, lock: ImageLock): string {
+export function selectImageTagToPin(role: ImageRole, lock: ImageLock): string {
   const container = CONTAINER_KEYS.find((key) => key === role);
   const source =
     lock[role].source ??
@@ -40,19 +40,19 @@ export function tagToPin(role: ImageRole, lock: ImageLock): string {
  * @returns one line for each pinned image
  * @throws ProblemError that lists every image that cannot be pinned; in that case none is pinned
  */
-export async function pinMissingImages(env: Environment, openRegistry: OpenRegistry): Promise<string[]> {
+export async function pinMissingImages(env: Environment, openRegistry: RegistryClientFactory): Promise<string[]> {
   const lock = imageLock(env);
   const roles = imageRolesOf(env).filter((role) => lock[role].digest === null);
   if (roles.length === 0) return [];
-  const name = (role: ImageRole): string => `${env.images[role]}:${tagToPin(role, lock)}`;
+  const name = (role: ImageRole): string => `${env.images[role]}:${selectImageTagToPin(role, lock)}`;
   const pins = new Map<ImageRole, LockedImage>();
   const failures = new Map<ImageRole, string>();
   const resolve = async (role: ImageRole): Promise<void> => {
     const { host, repository } = parseImageLocation(env.images[role]);
-    const [registry, tag] = [openRegistry(host), tagToPin(role, lock)];
+    const [registry, tag] = [openRegistry(host), selectImageTagToPin(role, lock)];
     const digest = await registry.digest(repository, tag);
     if (digest === undefined) throw new Error(`${name(role)} is not in its registry`);
-    requirePlatform(name(role), (await registry.platforms(repository, digest))?.keys(), nodePlatform(env));
+    requireImagePlatform(name(role), (await registry.platforms(repository, digest))?.keys(), nodePlatform(env));
     pins.set(role, { digest, source: tag });
   };
   await Promise.all(

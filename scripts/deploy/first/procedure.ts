@@ -7,42 +7,42 @@ import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
-import { createKitCommand } from "../../keys/kit/status";
+import { kitCreateCommandLine } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
 import { describeSettingDifferences, initSecrets, type SecretInput } from "../../keys/secrets/init";
-import { readSecretPaths, type PathReadResult } from "../../keys/secrets/state";
+import { readSecretPaths, type SecretPathReadResult } from "../../keys/secrets/state";
 import { acquireLockFile } from "../../procedure/lock";
-import type { Reporter } from "../../procedure/reporter";
+import type { StepReporter } from "../../procedure/reporter";
 import { runProcedure } from "../../procedure/runner";
 import type { Step } from "../../procedure/step";
-import { isDisposable } from "../../systems/connect";
+import { isDisposableEnvironment } from "../../systems/connect";
 import type { Connection } from "../../systems/connection";
 import { imageLockPath } from "../../systems/image-lock";
 import type { StackId } from "../../systems/terraform/terraform";
 import { isFirstDeploy, DISABLE_VOLUME_INIT_INSTRUCTION } from "../next-steps";
 import { describeMissingSecrets } from "../secrets";
 import { deployOneStack, type DeployStacksOptions } from "../stacks";
-import { pinMissingImages, type OpenRegistry } from "./pin-images";
-import { unfinishedMarkerFile } from "./progress";
+import { pinMissingImages, type RegistryClientFactory } from "./pin-images";
+import { firstDeployMarkerPath } from "./progress";
 import { untaintProtectedJobs } from "./protected-jobs";
 import { collectSecrets } from "./secrets";
-import { permitFirstBoot, type FirstBootClients } from "./volumes";
+import { permitVolumeInitialization, type FirstBootClients } from "./volumes";
 
 /**
  * Waits until the platform is confirmed healthy.
  * @returns a summary
  * @throws Error that lists the unhealthy or unknown components
  */
-export type CheckHealth = (connection: Connection, signal: AbortSignal) => Promise<string>;
+export type PlatformHealthCheck = (connection: Connection, signal: AbortSignal) => Promise<string>;
 
 export interface FirstDeployOptions {
   readonly stacks: DeployStacksOptions;
   /** Connects with the given Nomad token or, without one, with the operator's credentials. */
   readonly connect: (nomadToken?: string) => Connection;
   readonly secrets: SecretInput;
-  readonly openRegistry: OpenRegistry;
+  readonly openRegistry: RegistryClientFactory;
   readonly volumes: (connection: Connection) => FirstBootClients;
-  readonly checkHealth: CheckHealth;
+  readonly checkHealth: PlatformHealthCheck;
 }
 
 const SECRET_STORE_PERMISSIONS = "read, create and update the secrets";
@@ -55,12 +55,12 @@ export async function needsFirstDeploy(
   env: Environment,
   { terraform, synthesize }: Pick<DeployStacksOptions, "terraform" | "synthesize">,
 ): Promise<boolean> {
-  if (isDisposable(env)) return false;
+  if (isDisposableEnvironment(env)) return false;
   await synthesize(env);
   try {
     const isUndeployed = async (stack: StackId) => isFirstDeploy(stack, await terraform.deployed(stack));
     return (
-      (await isUndeployed("foundation")) || existsSync(unfinishedMarkerFile(env)) || (await isUndeployed("cutover"))
+      (await isUndeployed("foundation")) || existsSync(firstDeployMarkerPath(env)) || (await isUndeployed("cutover"))
     );
   } catch {
     return false;
@@ -71,7 +71,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
   const { write, signal } = options.stacks;
   const gvfx = gvfxInvocation(env.name);
   const steps = createSteps(env, options);
-  const reporter: Reporter = {
+  const reporter: StepReporter = {
     start(step) {
       write(`== ${steps.indexOf(step) + 1}/${steps.length} ${step.title}`);
       return { report: write, done: (note) => note && write(note) };
@@ -88,9 +88,9 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
           (pid) => `another first deploy of "${env.name}" is running (process ${pid}).\nFix: wait for it`,
         ),
       }),
-      beforeStep: async () => writeFileSync(unfinishedMarkerFile(env), ""),
+      beforeStep: async () => writeFileSync(firstDeployMarkerPath(env), ""),
       onFailure: (step) => write(`The first deploy stopped at "${step}". To resume it, run the same command again.`),
-      onSuccess: async () => rmSync(unfinishedMarkerFile(env)),
+      onSuccess: async () => rmSync(firstDeployMarkerPath(env)),
     },
     { signal, reporter },
   );
@@ -98,7 +98,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
       `Commit ${imageLockPath(env)} and ${env.nomad.authorityFile}.`,
-      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${createKitCommand(env)}`,
+      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${kitCreateCommandLine(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${DISABLE_VOLUME_INIT_INSTRUCTION}.`] : []),
       ...(differences.length > 0
         ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]
@@ -111,7 +111,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
 function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
   const { terraform, synthesize, write } = options.stacks;
   let { secrets } = options;
-  const resumed = existsSync(unfinishedMarkerFile(env));
+  const resumed = existsSync(firstDeployMarkerPath(env));
 
   /** Connects with Nomad's management token. Returns undefined until foundation has created that token. */
   const connectWithManagementToken = async (): Promise<Connection | undefined> => {
@@ -124,7 +124,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
    * Reads the stored secrets. Returns an empty map before the store exists, and undefined while a half-applied
    * foundation leaves Nomad unreachable.
    */
-  const readStored = async (): Promise<ReadonlyMap<string, PathReadResult> | undefined> => {
+  const readStored = async (): Promise<ReadonlyMap<string, SecretPathReadResult> | undefined> => {
     if (env.vault) return readSecretPaths(connection.secrets(SECRET_STORE_PERMISSIONS));
     const manager = await connectWithManagementToken();
     try {
@@ -192,7 +192,10 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
           );
       },
     },
-    { title: "first-boot volumes", run: () => permitFirstBoot(env, options.volumes(connection), { resumed }) },
+    {
+      title: "first-boot volumes",
+      run: () => permitVolumeInitialization(env, options.volumes(connection), { resumed }),
+    },
     deploy("data-plane"),
     deploy("app"),
     deploy("cutover"),

@@ -7,7 +7,7 @@ import type { Environment } from "../../../environments/schema";
 import { Interrupted } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { createSecretReader, type SecretInput } from "../../keys/secrets/init";
-import { missingSecretsByJob, computeSecretsState, type PathReadResult } from "../../keys/secrets/state";
+import { missingSecretsByJob, computeSecretsState, type SecretPathReadResult } from "../../keys/secrets/state";
 
 /**
  * Prompts for each secret that a job requires, and that neither the store nor the input has. Answers stay in memory.
@@ -17,7 +17,7 @@ import { missingSecretsByJob, computeSecretsState, type PathReadResult } from ".
  */
 export async function collectSecrets(
   env: Environment,
-  stored: ReadonlyMap<string, PathReadResult>,
+  stored: ReadonlyMap<string, SecretPathReadResult>,
   input: SecretInput,
 ): Promise<SecretInput> {
   const state = computeSecretsState(env, stored);

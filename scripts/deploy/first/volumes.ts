@@ -61,7 +61,7 @@ const VOLUME_STATES = ["data", "permitted", "empty"];
  * @returns a message for the operator
  * @throws ProblemError if a volume is empty although the platform has run before
  */
-export async function permitFirstBoot(
+export async function permitVolumeInitialization(
   env: Environment,
   systems: FirstBootClients,
   { resumed = false }: { readonly resumed?: boolean } = {},

@@ -3,7 +3,7 @@ import { Command } from "commander";
 import { readConsulToken } from "../../systems/client-variables";
 import type { Environment } from "../../../environments/schema";
 import { UnexpectedResponse } from "../../systems/http";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { gvfxInvocation } from "../../command/invocation";
@@ -11,8 +11,8 @@ import { pluralize } from "../../command/format";
 import { HcpClient } from "../../systems/hcp";
 import { findFormerStates, findLeftoverStateFiles } from "../../systems/terraform/former-states";
 import { initializeHcp } from "./init";
-import { moveStates } from "./move";
-import { hostTokenVariable } from "../../systems/terraform/token";
+import { migrateStatesToHcp } from "./move";
+import { hcpTokenVariableName } from "../../systems/terraform/token";
 import { desiredWorkspaces, type HcpBackend } from "./desired-workspaces";
 
 export interface HcpDependencies extends CommandIo {
@@ -22,7 +22,7 @@ export interface HcpDependencies extends CommandIo {
 
 export function hcpCommand(environment: () => Environment, io: HcpDependencies = {}): Command {
   const { client = (backend, token) => new HcpClient(`https://${backend.hostname}`, backend.organization, token) } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   const command = declareExitCodes(new Command("hcp"), { onError: EXIT.failed }).description(
     "set up HCP Terraform as the state backend",
   );
@@ -39,7 +39,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
       throw new Error(
         `"${env.name}" uses local state files.\nFix: set backend: { kind: "hcp", hostname, organization, project, workspacePrefix } in its environment file`,
       );
-    const token = (variables.TFE_TOKEN || variables[hostTokenVariable(backend.hostname)])?.trim();
+    const token = (variables.TFE_TOKEN || variables[hcpTokenVariableName(backend.hostname)])?.trim();
     if (!token)
       throw new Error(
         `TFE_TOKEN is not set.\nFix: export a team or user token of ${backend.organization} at ${backend.hostname} that ${may}`,
@@ -103,7 +103,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
         const { backend, token } = login(task, "may write states");
         const gvfx = gvfxInvocation(env.name);
         const states = findFormerStates(env, from);
-        await moveStates({
+        await migrateStatesToHcp({
           client: client(backend, token),
           workspacePrefix: backend.workspacePrefix,
           states,

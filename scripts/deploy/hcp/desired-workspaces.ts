@@ -40,7 +40,7 @@ const RUN_TRIGGER_SOURCES: Readonly<Record<StackId, readonly StackId[]>> = {
   cutover: [],
 };
 
-export interface DesiredVariable {
+export interface DesiredWorkspaceVariable {
   readonly key: string;
   readonly purpose: string;
   /** Environment variables that may supply the value. The first that is set wins. */
@@ -54,7 +54,7 @@ export interface DesiredWorkspace {
   readonly readers: readonly string[];
   /** Names of the workspaces whose apply triggers a run of this workspace. */
   readonly triggeredBy: readonly string[];
-  readonly variables: readonly DesiredVariable[];
+  readonly variables: readonly DesiredWorkspaceVariable[];
 }
 
 /**
@@ -80,8 +80,8 @@ export function desiredWorkspaces(
  * Lists the credentials that a stack's providers read from environment variables in an HCP Terraform run. Each
  * workspace gets only its own, so the app stack runs without foundation's privileges.
  */
-function desiredVariables(env: Environment, stack: StackId): DesiredVariable[] {
-  const one = (key: string, purpose: string): DesiredVariable => ({
+function desiredVariables(env: Environment, stack: StackId): DesiredWorkspaceVariable[] {
+  const one = (key: string, purpose: string): DesiredWorkspaceVariable => ({
     key,
     purpose,
     from: [`HCP_${stack.toUpperCase().replace("-", "_")}_${key}`, ...(key === "NOMAD_TOKEN" ? [] : [key])],

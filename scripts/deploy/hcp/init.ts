@@ -3,7 +3,7 @@
  * safe to repeat.
  */
 import type { HcpClient, Workspace } from "../../systems/hcp";
-import { WORKSPACE_SETTINGS, type DesiredVariable, type DesiredWorkspace } from "./desired-workspaces";
+import { WORKSPACE_SETTINGS, type DesiredWorkspaceVariable, type DesiredWorkspace } from "./desired-workspaces";
 
 export interface InitOptions {
   readonly client: Pick<HcpClient, keyof HcpClient>;
@@ -22,7 +22,7 @@ export interface HcpInitResult {
   /** Number of changes made, or planned in a dry run. */
   readonly changes: number;
   /** Required workspace variables for which no value was provided. */
-  readonly missing: readonly { readonly workspace: string; readonly variable: DesiredVariable }[];
+  readonly missing: readonly { readonly workspace: string; readonly variable: DesiredWorkspaceVariable }[];
 }
 
 /**
@@ -86,7 +86,7 @@ export async function initializeHcp({
   }
 
   const shared = await client.sharedVariables(projectId);
-  const missing: { workspace: string; variable: DesiredVariable }[] = [];
+  const missing: { workspace: string; variable: DesiredWorkspaceVariable }[] = [];
   for (const { name, readers, triggeredBy, variables: wanted } of workspaces) {
     const id = ids.get(name);
     const nameOf = (other: string): string => [...ids].find(([, known]) => known === other)?.[0] ?? other;

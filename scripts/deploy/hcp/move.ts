@@ -21,7 +21,7 @@ const stateSchema = z.object({
 });
 type State = z.output<typeof stateSchema>;
 
-export interface MoveOptions {
+export interface StateMigrationOptions {
   readonly client: Pick<HcpClient, "workspace" | "state" | "writeState">;
   readonly workspacePrefix: string;
   readonly states: readonly FormerState[];
@@ -44,7 +44,13 @@ interface StateMovePlan extends FormerState {
  * @throws Error before any upload if a state cannot be moved, or later if HCP Terraform rejects one; the states already
  * reported stay moved
  */
-export async function moveStates({ client, workspacePrefix, states, init, say }: MoveOptions): Promise<void> {
+export async function migrateStatesToHcp({
+  client,
+  workspacePrefix,
+  states,
+  init,
+  say,
+}: StateMigrationOptions): Promise<void> {
   const plans = await Promise.all(
     states.map((former) =>
       planStateMove(former, `${workspacePrefix}-${former.stack}`, client, init).catch((error: unknown) =>
@@ -78,7 +84,7 @@ export async function moveStates({ client, workspacePrefix, states, init, say }:
 async function planStateMove(
   former: FormerState,
   workspace: string,
-  client: MoveOptions["client"],
+  client: StateMigrationOptions["client"],
   init: string,
 ): Promise<StateMovePlan> {
   const { file } = former;

@@ -9,20 +9,20 @@ import { serviceUrl } from "../../../constructs/jobs/app-environment";
 import { IMAGE_ROLES, nodePlatform, type ImageRole, type LockedImage } from "../../../contracts/images";
 import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { resolveSourceFile } from "../../command/invocation";
 import { formatTable } from "../../command/format";
-import { Engine } from "../../systems/docker";
+import { DockerClient } from "../../systems/docker";
 import type { Connection } from "../../systems/connection";
 import type { RegistryClient } from "../../systems/registry";
 import { openRegistry } from "../../systems/registry-access";
 import { run as runProgram } from "../../systems/run";
 import { imageLockPath, updateImageLock } from "../../systems/image-lock";
-import { requirePlatform } from "./platform";
+import { requireImagePlatform } from "./platform";
 import { pushImage, type PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
-import { revisionTag } from "./revision";
+import { deriveImageTagFromCommit } from "./revision";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 /** Maps each of the app's image roles to its name in images/build.mjs. */
@@ -42,7 +42,7 @@ export interface ImagesDependencies extends CommandIo {
   /** Builds the images. @default runs images/build.mjs */
   readonly build?: (args: readonly string[], say: (line: string) => void) => Promise<unknown>;
   /** Derives the image tag from a checkout. @default its Git commit */
-  readonly tagOf?: typeof revisionTag;
+  readonly tagOf?: typeof deriveImageTagFromCommit;
   readonly wait?: (ms: number) => Promise<void>;
 }
 
@@ -59,14 +59,14 @@ interface BuildFlags extends SourceFlags {
 
 export function imagesCommand(environment: () => Environment, io: ImagesDependencies = {}): Command {
   const {
-    engine = new Engine(),
-    tagOf = revisionTag,
+    engine = new DockerClient(),
+    tagOf = deriveImageTagFromCommit,
     wait = async (ms) => void (await pause(ms)),
     registry = openRegistryAsOperator,
     build = (args, onLine) =>
       runProgram(process.execPath, [resolveSourceFile("images/build.mjs"), ...args], { onLine }),
   } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   const push = ({ env, connection, logError: say }: CommandContext): PushOptions => ({
     engine,
     registry: (host) => registry(connection, host),
@@ -179,7 +179,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
             `not in the registry, and nothing was pinned: ${missing.map(({ role, tag }) => `${env.images[role]}:${tag}`).join(", ")}`,
           );
         for (const { role, tag, platforms } of found)
-          requirePlatform(`${env.images[role]}:${tag}`, platforms?.keys(), nodePlatform(env));
+          requireImagePlatform(`${env.images[role]}:${tag}`, platforms?.keys(), nodePlatform(env));
         pin(task, new Map(found.map(({ role, tag, digest }) => [role, { digest: digest!, source: tag }])));
       }),
     );
@@ -216,7 +216,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
         const platforms = await registry(task.connection, home.host)
           .platforms(home.repository, digest)
           .catch(() => undefined);
-        if (platforms) requirePlatform(from, platforms.keys(), platform);
+        if (platforms) requireImagePlatform(from, platforms.keys(), platform);
         const selected = platforms?.get(platform) ?? digest;
         const reference = `${target}:${selected.slice("sha256:".length, "sha256:".length + 12)}`;
         for (const args of [

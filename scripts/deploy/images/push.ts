@@ -5,12 +5,12 @@
 import type { LockedImage } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
-import type { Engine } from "../../systems/docker";
-import { requirePlatform } from "./platform";
+import type { DockerClient } from "../../systems/docker";
+import { requireImagePlatform } from "./platform";
 import { parseImageLocation } from "./reference";
 
 export interface PushOptions {
-  readonly engine: Pick<Engine, "call">;
+  readonly engine: Pick<DockerClient, "call">;
   readonly registry: (host: string) => Pick<RegistryClient, "digest" | "platforms">;
   /** The nodes' platform, such as "linux/amd64". */
   readonly platform: string;
@@ -52,9 +52,9 @@ export async function pushImage(
   const local = (
     await engine.call(["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", reference])
   ).output.trim();
-  if (/^\w+\/\w+$/.test(local)) requirePlatform(reference, [local], platform);
+  if (/^\w+\/\w+$/.test(local)) requireImagePlatform(reference, [local], platform);
   const lockEntry = async (digest: string): Promise<LockedImage> => {
-    requirePlatform(reference, (await client.platforms(home.repository, digest))?.keys(), platform);
+    requireImagePlatform(reference, (await client.platforms(home.repository, digest))?.keys(), platform);
     return { digest, source: tag };
   };
   const existingDigest = await client.digest(home.repository, tag);

@@ -1,5 +1,5 @@
 /** Splits an image name into its registry host and repository. */
-import { DOCKER_HUB, registryName } from "../../systems/registry";
+import { DOCKER_HUB, canonicalRegistryName } from "../../systems/registry";
 
 export interface ImageLocation {
   /** The registry's host, including any port, as RegistryClient expects it. */
@@ -15,6 +15,6 @@ export interface ImageLocation {
 export function parseImageLocation(image: string): ImageLocation {
   const [first, ...rest] = image.split("/");
   const named = rest.length > 0 && (/[.:]/.test(first) || first === "localhost");
-  const [host, repository] = named ? [registryName(first), rest.join("/")] : [DOCKER_HUB, image];
+  const [host, repository] = named ? [canonicalRegistryName(first), rest.join("/")] : [DOCKER_HUB, image];
   return { host, repository: host === DOCKER_HUB && !repository.includes("/") ? `library/${repository}` : repository };
 }

@@ -25,7 +25,7 @@ export const runGit: RunGit = (folder, args) => {
  * @param allowDirty accept uncommitted changes, and append "-dirty-" and a timestamp to the tag
  * @throws Error if the folder is not a checkout, or has uncommitted changes without `allowDirty`
  */
-export function revisionTag(
+export function deriveImageTagFromCommit(
   folder: string,
   { allowDirty, now, ask = runGit }: { readonly allowDirty: boolean; readonly now: Date; readonly ask?: RunGit },
 ): string {

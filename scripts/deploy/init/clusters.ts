@@ -17,7 +17,7 @@ export interface DiscoveredNode extends NodeFacts {
  * Returns the node's name for the environment file: its Consul node name, because the worker's lease is a session on
  * that node, or else its tailnet name.
  */
-export function nodeName({ consul, device }: DiscoveredNode): string {
+export function chooseNodeName({ consul, device }: DiscoveredNode): string {
   return machineName("").safeParse(consul?.Config.NodeName).data ?? device.name;
 }
 
@@ -25,7 +25,7 @@ export function nodeName({ consul, device }: DiscoveredNode): string {
  * Returns the value that all nodes share.
  * @throws UserError if they differ, because an environment has one value for all nodes
  */
-export function requireSameValue<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
+export function requireSameValueOnNodes<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
   if (new Set(values.map(([, value]) => value)).size === 1) return values[0][1];
   throw new UserError(
     `The machines differ in ${what}: ${values.map(([node, value]) => `${node} has ${value}`).join(", ")}. An environment has one for all.\n` +
@@ -47,13 +47,13 @@ export function findConsulServers(nodes: readonly DiscoveredNode[]): string[] | 
  * Builds the environment's `consul` section.
  * @param agents every Consul agent that was queried, including those on the nodes
  */
-export function consulSection(
+export function buildConsulSection(
   nodes: readonly DiscoveredNode[],
   servers: readonly string[],
   agents: readonly ConsulAgent[],
 ): NonNullable<EnvironmentFile["consul"]> {
   const common = (what: string, read: (agent: ConsulAgent) => string): string =>
-    requireSameValue(
+    requireSameValueOnNodes(
       `Consul's ${what}`,
       agents.map((agent) => [agent.Config.NodeName, read(agent)]),
     );
@@ -69,7 +69,7 @@ export function consulSection(
   return {
     address: tls ? `https://${servers[0]}:${server.HTTPSPort}` : undefined,
     servers: [...servers],
-    existingAgents: existingAgents.length > 0 ? existingAgents.map(nodeName) : undefined,
+    existingAgents: existingAgents.length > 0 ? existingAgents.map(chooseNodeName) : undefined,
     datacenter,
     domain,
     autoEncrypt: (tls && server.AutoEncryptAllowTLS) || undefined,
@@ -77,7 +77,7 @@ export function consulSection(
 }
 
 /** Lists the changes that the operator must make in Consul. `gvfx doctor` prints the exact settings. */
-export function consulNotes(nodes: readonly DiscoveredNode[], agents: readonly ConsulAgent[]): string[] {
+export function listRequiredConsulChanges(nodes: readonly DiscoveredNode[], agents: readonly ConsulAgent[]): string[] {
   const open = agents.filter(
     ({ DebugConfig }) => !DebugConfig.ACLsEnabled || DebugConfig.ACLResolverSettings.ACLDefaultPolicy !== "deny",
   );
@@ -86,7 +86,7 @@ export function consulNotes(nodes: readonly DiscoveredNode[], agents: readonly C
       ? [`Consul needs ACLs with default deny on ${open.map(({ Config }) => Config.NodeName).join(", ")}.`]
       : []),
     ...nodes.flatMap((node) => {
-      const [own, found] = [nodeName(node), node.consul?.Config.NodeName];
+      const [own, found] = [chooseNodeName(node), node.consul?.Config.NodeName];
       if (found === undefined)
         return [
           `${own} has no Consul agent. Foundation installs one, which joins on port ${CLUSTER_PORTS.consulSerfLan} with the key in consul.gossipKeyFile.`,
@@ -109,7 +109,7 @@ export function filterNomadNodes(nodes: readonly DiscoveredNode[]): NomadNode[] 
 /**
  * Returns the node's existing Nomad reservations that exceed the platform's defaults, or undefined if there are none.
  */
-export function reservationsAboveDefaults({
+export function findReservationsAboveDefaults({
   nomad,
 }: DiscoveredNode): { cpuMhz?: number; memory?: string; disk?: string } | undefined {
   const { CPU = 0, MemoryMB = 0, DiskMB = 0 } = nomad?.Client?.Reserved ?? {};
@@ -141,7 +141,7 @@ export function findNomadCluster(
   const found = filterNomadNodes(nodes);
   if (found.length === 0) return undefined;
   const common = (what: string, key: "Region" | "DataDir"): string =>
-    requireSameValue(
+    requireSameValueOnNodes(
       `Nomad's ${what}`,
       found.map(({ device, nomad }) => [device.name, nomad[key]]),
     );

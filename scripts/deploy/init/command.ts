@@ -10,7 +10,7 @@ import type { Environment, EnvironmentFile } from "../../../environments/schema"
 import { label } from "../../../environments/schema/fields";
 import { runAction } from "../../command/action";
 import { UserError } from "../../command/errors";
-import { resolveIo, type CommandIo, type ResolvedIo } from "../../command/io";
+import { resolveIo, type CommandIo, type ResolvedCommandIo } from "../../command/io";
 import { promptLine } from "../../command/terminal";
 import { readCredentials, withoutCredentials } from "../../systems/credentials";
 import { runScript } from "../../systems/ssh";
@@ -18,12 +18,12 @@ import { checkPrerequisites, type RunProgram } from "../preview/prerequisites";
 import { discoverEnvironment, type DiscoverySources } from "./discover";
 import { sshKeyscan } from "./host-keys";
 import { fitMemoryLimits } from "./memory";
-import { applyOverrides, parseOverride, type Override } from "./overrides";
-import { Interview, QUESTIONS, type Answers, type Prompt } from "./questions";
-import { download } from "./releases";
+import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./overrides";
+import { InitQuestionnaire, QUESTIONS, type Answers, type Prompt } from "./questions";
+import { downloadText } from "./releases";
 import { renderEnvironmentSource } from "./source";
 import { formatSummary } from "./summary";
-import { tailscaleCli } from "./tailnet";
+import { createTailscaleCli } from "./tailnet";
 
 /** Timeout of each SSH script. The slowest one searches a home folder for the app's checkout. */
 const SCRIPT_TIMEOUT_MS = 90_000;
@@ -39,7 +39,7 @@ interface InitOptions extends Answers {
   readonly name: string;
   readonly acceptHostKeys?: boolean;
   readonly releases?: string;
-  readonly set?: readonly Override[];
+  readonly set?: readonly EnvironmentFieldOverride[];
 }
 
 export function initCommand(dependencies: InitDependencies = {}): Command {
@@ -67,7 +67,7 @@ Needs Tailscale, and an SSH key for the machines. CONSUL_HTTP_TOKEN and NOMAD_TO
     );
 }
 
-async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDependencies): Promise<void> {
+async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: InitDependencies): Promise<void> {
   const { name, set: overrides = [] } = options;
   const { variables } = io;
   const path = localEnvironmentFileName(name);
@@ -78,19 +78,22 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
     );
   requireFreeName(name);
 
-  const interview = new Interview(options, dependencies.prompt ?? (process.stdin.isTTY ? promptLine : undefined));
+  const interview = new InitQuestionnaire(
+    options,
+    dependencies.prompt ?? (process.stdin.isTTY ? promptLine : undefined),
+  );
   const notes: string[] = [];
   const { consulToken, consulCa } = readCredentials(variables, io.readFile);
   try {
     const { file: found, memoryMib } = await discoverEnvironment({
-      tailscale: tailscaleCli(withoutCredentials(variables)),
+      tailscale: createTailscaleCli(withoutCredentials(variables)),
       keyScan: sshKeyscan,
       script: (target, script) =>
         runScript(target, script, {
           variables: withoutCredentials(variables),
           signal: AbortSignal.timeout(SCRIPT_TIMEOUT_MS),
         }),
-      download,
+      download: downloadText,
       ...dependencies,
       name,
       interview,
@@ -105,7 +108,8 @@ async function init(options: InitOptions, io: ResolvedIo, dependencies: InitDepe
     // Outside a checkout, keep the lock file in the project: one inside the installed package would be lost with
     // node_modules.
     const images = IN_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
-    const build = (changes: readonly Override[]): EnvironmentFile => applyOverrides({ ...found, images }, changes);
+    const build = (changes: readonly EnvironmentFieldOverride[]): EnvironmentFile =>
+      applyOverrides({ ...found, images }, changes);
     const limits = fitMemoryLimits(validate(name, build(overrides)), memoryMib);
     const file = build([...limits, ...overrides]);
     const environment = validate(name, file);

@@ -8,52 +8,58 @@ import {
   releaseUrl,
 } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import { parseList } from "../../command/options";
 import { SshFailure, type SshTarget } from "../../systems/ssh";
 import {
-  requireSameValue,
-  consulNotes,
-  consulSection,
+  requireSameValueOnNodes,
+  listRequiredConsulChanges,
+  buildConsulSection,
   findConsulServers,
   findNomadCluster,
-  reservationsAboveDefaults,
-  nodeName,
+  findReservationsAboveDefaults,
+  chooseNodeName,
   filterNomadNodes,
   type DiscoveredNode,
 } from "./clusters";
 import { findDevice, formatDevices } from "./devices";
-import { confirmHostKeys, formatHostKeys, readHostKey, type KeyScan } from "./host-keys";
-import { checkoutScript, FIND_CHECKOUTS_SCRIPT, parseCheckout, parseCheckouts, type Checkout } from "./legacy-facts";
+import { confirmHostKeys, formatHostKeys, readHostKey, type HostKeyScanner } from "./host-keys";
+import {
+  buildCheckoutInspectionScript,
+  FIND_CHECKOUTS_SCRIPT,
+  parseLegacyCheckoutFacts,
+  parseCheckoutFolders,
+  type LegacyCheckoutFacts,
+} from "./legacy-facts";
 import { chooseMachines } from "./machines";
 import {
-  consulServersScript,
-  nodeScript,
+  buildConsulServerQueryScript,
+  buildNodeInspectionScript,
   parseConsulServer,
   parseNodeFacts,
   type ConsulAgent,
 } from "../../systems/node-agents";
-import { findOverride, type Override } from "./overrides";
-import type { Interview } from "./questions";
-import { readChecksum, sortVersions, type Download } from "./releases";
+import { findOverride, type EnvironmentFieldOverride } from "./overrides";
+import type { InitQuestionnaire } from "./questions";
+import { readChecksum, sortVersions, type TextDownloader } from "./releases";
 import { readTailnet, type Tailnet, type TailscaleCli } from "./tailnet";
 
 /** The external systems that discovery reads. Tests can replace them. */
 export interface DiscoverySources {
   readonly tailscale: TailscaleCli;
-  readonly keyScan: KeyScan;
+  readonly keyScan: HostKeyScanner;
   readonly script: (target: SshTarget, script: string) => Promise<string[]>;
-  readonly download: Download;
+  readonly download: TextDownloader;
 }
 
 export interface DiscoveryContext extends DiscoverySources {
   readonly name: string;
-  readonly interview: Interview;
-  readonly overrides: readonly Override[];
+  readonly interview: InitQuestionnaire;
+  readonly overrides: readonly EnvironmentFieldOverride[];
   readonly acceptHostKeys: boolean;
   /** Base URL of a mirror of releases.hashicorp.com. */
   readonly releases: string | undefined;
-  readonly variables: Variables;
+  readonly variables: ProcessEnvVariables;
   /** The CA certificate that verifies Consul's TLS certificates, as PEM. */
   readonly consulCa: string | undefined;
   /** Prints a progress message. */
@@ -95,7 +101,7 @@ export async function discoverEnvironment(context: DiscoveryContext): Promise<Di
       const lines = await runDiscoveryScript(
         context,
         targets[i],
-        nodeScript(device.address, registry.split("/")[0], variables),
+        buildNodeInspectionScript(device.address, registry.split("/")[0], variables),
       );
       return { device, ...parseNodeFacts(device.name, lines) };
     }),
@@ -116,7 +122,7 @@ export async function discoverEnvironment(context: DiscoveryContext): Promise<Di
     return { user, port: port === 22 ? undefined : port, hostKey };
   };
   const [first, second, witness] = nodes.map((node, i) => ({
-    name: nodeName(node),
+    name: chooseNodeName(node),
     tailnetName: node.device.tailnetName,
     tailnetAddress: node.device.address,
     ssh: ssh(i),
@@ -127,8 +133,8 @@ export async function discoverEnvironment(context: DiscoveryContext): Promise<Di
     name,
     versions,
     nodes: [
-      { ...first, reserved: reservationsAboveDefaults(nodes[0]) },
-      { ...second, reserved: reservationsAboveDefaults(nodes[1]) },
+      { ...first, reserved: findReservationsAboveDefaults(nodes[0]) },
+      { ...second, reserved: findReservationsAboveDefaults(nodes[1]) },
     ],
     witness,
     tailnet: {
@@ -185,7 +191,7 @@ async function discoverConsul(
   if (!agents.some(({ Config }) => Config.Server)) {
     const server = parseConsulServer(
       from.name,
-      await runDiscoveryScript(context, from, consulServersScript(servers, context.variables)),
+      await runDiscoveryScript(context, from, buildConsulServerQueryScript(servers, context.variables)),
     );
     if (!server)
       throw new UserError(
@@ -194,13 +200,13 @@ async function discoverConsul(
       );
     agents.push(server);
   }
-  const section = consulSection(nodes, servers, agents);
+  const section = buildConsulSection(nodes, servers, agents);
   say(`Consul: datacenter ${section.datacenter}, servers ${servers.join(", ")}`);
   if (section.address && !context.consulCa && !findOverride(context.overrides, ["consul", "address"]))
     throw new UserError(
       "Consul's servers use TLS, and the worker needs their CA to verify them.\nFix: export CONSUL_CACERT=<PEM file of that CA>",
     );
-  for (const text of consulNotes(nodes, agents)) context.note(text);
+  for (const text of listRequiredConsulChanges(nodes, agents)) context.note(text);
   return { section, agents };
 }
 
@@ -234,12 +240,15 @@ async function discoverNomad(
  * Finds and inspects the app's checkout on the legacy host. The first deploy does not need it, so a missing checkout
  * only produces a note.
  */
-async function discoverCheckout(context: DiscoveryContext, target: SshTarget): Promise<Checkout | undefined> {
+async function discoverCheckout(
+  context: DiscoveryContext,
+  target: SshTarget,
+): Promise<LegacyCheckoutFacts | undefined> {
   const onLegacy = (script: string): Promise<string[]> => context.script(target, script);
   const { interview, note, say } = context;
   let folder = interview.flags.legacyCheckout;
   if (folder === undefined) {
-    const found = parseCheckouts(await onLegacy(FIND_CHECKOUTS_SCRIPT));
+    const found = parseCheckoutFolders(await onLegacy(FIND_CHECKOUTS_SCRIPT));
     if (found.length !== 1) say(`Checkouts of the app on ${target.name}: ${found.join(", ") || "none found"}`);
     folder = found.length === 1 ? found[0] : await interview.askOptional("legacyCheckout");
   }
@@ -247,7 +256,7 @@ async function discoverCheckout(context: DiscoveryContext, target: SshTarget): P
     note("Before the data move, set legacy.checkout and dataMove.app.");
     return undefined;
   }
-  const checkout = parseCheckout(await onLegacy(checkoutScript(folder.replace(/^~\//, ""))));
+  const checkout = parseLegacyCheckoutFacts(await onLegacy(buildCheckoutInspectionScript(folder.replace(/^~\//, ""))));
   if (!checkout)
     throw new UserError(
       `${folder} on ${target.name} is not a checkout of the app, or cannot be read over SSH.\n` +
@@ -264,7 +273,7 @@ async function discoverVersions(
   nodes: readonly DiscoveredNode[],
   consulAgents: readonly ConsulAgent[],
 ): Promise<EnvironmentFile["versions"]> {
-  const architecture = requireSameValue(
+  const architecture = requireSameValueOnNodes(
     "their architecture",
     nodes.map((node) => [node.device.name, node.architecture]),
   );

@@ -2,8 +2,8 @@
 import { UserError } from "../../command/errors";
 import { parseList } from "../../command/options";
 import { run } from "../../systems/run";
-import { fingerprint, type SshTarget } from "../../systems/ssh";
-import type { Interview } from "./questions";
+import { hostKeyFingerprint, type SshTarget } from "../../systems/ssh";
+import type { InitQuestionnaire } from "./questions";
 
 /**
  * Host key types and their files, in the order in which Terraform's SSH client negotiates them. It verifies only the
@@ -18,9 +18,9 @@ const KEY_FILES = {
 export type SshAddress = Omit<SshTarget, "hostKey">;
 
 /** Fetches a machine's SSH host keys, as lines in known_hosts format. */
-export type KeyScan = (address: SshAddress) => Promise<string>;
+export type HostKeyScanner = (address: SshAddress) => Promise<string>;
 
-export const sshKeyscan: KeyScan = async ({ host, port }) => {
+export const sshKeyscan: HostKeyScanner = async ({ host, port }) => {
   const args = ["-T", "10", "-t", "ecdsa,rsa,ed25519", "-p", `${port}`, "--", host];
   return (await run("ssh-keyscan", args, { accept: [0, 1] })).output;
 };
@@ -29,7 +29,7 @@ export const sshKeyscan: KeyScan = async ({ host, port }) => {
  * Fetches the SSH host key that Terraform will verify, and returns it with the address as an SSH target.
  * @throws UserError if the machine offers no supported key
  */
-export async function readHostKey(scan: KeyScan, address: SshAddress): Promise<SshTarget> {
+export async function readHostKey(scan: HostKeyScanner, address: SshAddress): Promise<SshTarget> {
   const keys = (await scan(address))
     .split("\n")
     .filter((line) => !line.startsWith("#"))
@@ -49,23 +49,23 @@ export function formatHostKeys(targets: readonly SshTarget[]): string {
     "Verify each on its machine with ssh-keygen -lf <file>:",
     ...targets.map(({ name, hostKey }) => {
       const file = KEY_FILES[hostKey.split(" ")[0] as keyof typeof KEY_FILES];
-      return `  ${name.padEnd(width)}  ${fingerprint(hostKey)}  /etc/ssh/${file}`;
+      return `  ${name.padEnd(width)}  ${hostKeyFingerprint(hostKey)}  /etc/ssh/${file}`;
     }),
   ].join("\n");
 }
 
 /** @throws UserError unless every key is confirmed */
-export async function confirmHostKeys(targets: readonly SshTarget[], interview: Interview): Promise<void> {
+export async function confirmHostKeys(targets: readonly SshTarget[], interview: InitQuestionnaire): Promise<void> {
   const given = interview.flags.hostKeys;
   if (given !== undefined) {
-    const others = targets.filter(({ hostKey }) => !parseList(given).includes(fingerprint(hostKey)));
+    const others = targets.filter(({ hostKey }) => !parseList(given).includes(hostKeyFingerprint(hostKey)));
     if (others.length === 0) return;
     throw new UserError(
       `--host-keys lacks the key of ${others.map(({ name }) => name).join(", ")}. Another machine may be answering, so no login was attempted.\n` +
         "Fix: verify the fingerprints above on the machines themselves",
     );
   }
-  const hostKeys = [...new Set(targets.map(({ hostKey }) => fingerprint(hostKey)))].join(",");
+  const hostKeys = [...new Set(targets.map(({ hostKey }) => hostKeyFingerprint(hostKey)))].join(",");
   if (await interview.confirm("Are these the machines' keys?", { hostKeys })) return;
   throw new UserError(
     `The host keys are not confirmed, so no login was attempted.\nFix: verify them, then add --host-keys ${hostKeys}`,

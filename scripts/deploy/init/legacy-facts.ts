@@ -5,12 +5,12 @@
 import { quoted } from "../../../contracts/shell";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { LEGACY_PID_FILES } from "../../../environments/schema/legacy-commands";
-import { wrapInCheckout } from "../../systems/legacy/shell";
+import { wrapToRunInCheckout } from "../../systems/legacy/shell";
 
 const CHECKOUT_MARKER_FILE = "scripts/daemonize-backend.sh";
 
 /** Shell script that prints `running <folder>` or `idle <folder>` for each checkout below the user's home. */
-export const FIND_CHECKOUTS_SCRIPT = wrapInCheckout(
+export const FIND_CHECKOUTS_SCRIPT = wrapToRunInCheckout(
   ".",
   String.raw`find "$HOME/" -maxdepth 5 \( -name node_modules -o -name Library -o -name '.?*' \) -prune -o -path '*/${CHECKOUT_MARKER_FILE}' -print 2>/dev/null |
 while IFS= read -r file; do
@@ -20,13 +20,13 @@ done`,
 );
 
 /** Returns the folders of the checkouts whose worker is running, or of all checkouts if none is. */
-export function parseCheckouts(lines: readonly string[]): string[] {
+export function parseCheckoutFolders(lines: readonly string[]): string[] {
   const running = valuesForKey(lines, "running");
   return running.length > 0 ? running : valuesForKey(lines, "idle");
 }
 
-export function checkoutScript(folder: string): string {
-  return wrapInCheckout(
+export function buildCheckoutInspectionScript(folder: string): string {
+  return wrapToRunInCheckout(
     ".",
     String.raw`cd ${quoted(folder)} 2>/dev/null || exit 0
 echo "folder $(pwd)"
@@ -41,13 +41,13 @@ echo "schema $(setting TIMESCALE_SCHEMA)"`,
   );
 }
 
-export interface Checkout {
+export interface LegacyCheckoutFacts {
   readonly folder: string;
   readonly dataMove: NonNullable<EnvironmentFile["dataMove"]>;
 }
 
-/** Parses the output of `checkoutScript`. Returns undefined if the folder is not a checkout of the app. */
-export function parseCheckout(lines: readonly string[]): Checkout | undefined {
+/** Parses the output of `buildCheckoutInspectionScript`. Returns undefined if the folder is not a checkout of the app. */
+export function parseLegacyCheckoutFacts(lines: readonly string[]): LegacyCheckoutFacts | undefined {
   const value = (key: string): string | undefined => valuesForKey(lines, key)[0] || undefined;
   const [folder, repository, revision, schema] = ["folder", "repository", "revision", "schema"].map(value);
   if (!folder || !value("app")) return undefined;

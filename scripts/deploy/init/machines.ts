@@ -5,11 +5,11 @@ import { UserError } from "../../command/errors";
 import { parseList } from "../../command/options";
 import { findDevice } from "./devices";
 import type { SshAddress } from "./host-keys";
-import { findOverride, type Override } from "./overrides";
-import type { Interview } from "./questions";
+import { findOverride, type EnvironmentFieldOverride } from "./overrides";
+import type { InitQuestionnaire } from "./questions";
 import type { Device, Tailnet } from "./tailnet";
 
-export interface Machine {
+export interface SelectedMachine {
   readonly device: Device;
   readonly ssh: SshAddress;
 }
@@ -23,10 +23,10 @@ const MACHINE_FIELD_PATHS: readonly Path[] = [["nodes", 0], ["nodes", 1], ["witn
  */
 export async function chooseMachines(
   tailnet: Tailnet,
-  interview: Interview,
-  overrides: readonly Override[],
+  interview: InitQuestionnaire,
+  overrides: readonly EnvironmentFieldOverride[],
   localUser: string | undefined,
-): Promise<Machine[]> {
+): Promise<SelectedMachine[]> {
   const parse = (text: string): { device: Device; user?: string; port?: string } => {
     const [, user, name, number] = /^(?:([^@\s]+)@)?([^@:]+)(?::(\d+))?$/.exec(text) ?? [];
     if (!name)

@@ -6,7 +6,7 @@ import { withDefaults } from "../../../environments/with-defaults";
 import { UserError } from "../../command/errors";
 import { parseJson } from "../../command/json";
 
-export interface Override {
+export interface EnvironmentFieldOverride {
   readonly path: readonly (string | number)[];
   /** The new value. Undefined removes the field. */
   readonly value: unknown;
@@ -18,7 +18,10 @@ export interface Override {
 const GROUP_WITHOUT_MERGED_DEFAULTS = /^(resources\.\w+|legacy\.commands)$/;
 
 /** Parses one `--set` argument and appends it to the earlier ones, as Commander expects for a repeatable option. */
-export function parseOverride(text: string, earlier: readonly Override[] = []): Override[] {
+export function parseOverride(
+  text: string,
+  earlier: readonly EnvironmentFieldOverride[] = [],
+): EnvironmentFieldOverride[] {
   const [, field, written] = /^([A-Za-z]\w*(?:\.[A-Za-z\d]\w*|\[\d+\])*)=(.*)$/s.exec(text) ?? [];
   if (!field)
     throw new InvalidArgumentError("must be path=value, for example replicas.api=1 or nodes[0].ssh.port=2222.");
@@ -35,7 +38,7 @@ export function parseOverride(text: string, earlier: readonly Override[] = []): 
 }
 
 /** Returns the value that the overrides set for a field, as text, for the discovery steps that depend on it. */
-export function findOverride(overrides: readonly Override[], path: Path): string | undefined {
+export function findOverride(overrides: readonly EnvironmentFieldOverride[], path: Path): string | undefined {
   const last = overrides.findLast((override) => override.path.every((part, i) => part === path[i]));
   const value = last && valueAt(last.value, path.slice(last.path.length));
   return typeof value === "string" || typeof value === "number" ? `${value}` : undefined;
@@ -45,7 +48,7 @@ export function findOverride(overrides: readonly Override[], path: Path): string
  * Returns a copy of the environment file with the overrides applied.
  * @throws UserError if a path leads into a scalar, or past the end of a list
  */
-export function applyOverrides(file: EnvironmentFile, overrides: readonly Override[]): EnvironmentFile {
+export function applyOverrides(file: EnvironmentFile, overrides: readonly EnvironmentFieldOverride[]): EnvironmentFile {
   const result = structuredClone(file);
   for (const { path, value } of overrides) {
     const parent = path.slice(0, -1);
@@ -66,7 +69,7 @@ export function applyOverrides(file: EnvironmentFile, overrides: readonly Overri
 type Container = Record<string | number, unknown>;
 
 /** Returns the object or list that contains the last part of `path`, creating missing containers on the way. */
-function ensureParentContainer(file: object, path: Override["path"]): Container {
+function ensureParentContainer(file: object, path: EnvironmentFieldOverride["path"]): Container {
   let at: unknown = file;
   for (const [i, part] of path.entries()) {
     if (typeof part === "number" ? !Array.isArray(at) || part > at.length : !isNonArrayObject(at))

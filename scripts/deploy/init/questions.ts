@@ -22,7 +22,7 @@ type TextQuestion = Exclude<Question, "adoptNomad">;
 /** Returns a line typed at the terminal. */
 export type Prompt = (question: string) => Promise<string>;
 
-export class Interview {
+export class InitQuestionnaire {
   /** Answers that were typed, not given by flags. */
   private readonly typed: Answers = {};
 

@@ -5,10 +5,10 @@ import { request, requireOk } from "../../systems/http";
 const MAX_REDIRECTS = 5;
 
 /** Fetches a URL and returns the response body as text. */
-export type Download = (url: string) => Promise<string>;
+export type TextDownloader = (url: string) => Promise<string>;
 
 /** Fetches a URL as text. Follows redirects, since the request carries no credentials, but never from https to http. */
-export const download: Download = async (first) => {
+export const downloadText: TextDownloader = async (first) => {
   let url = first;
   for (let redirects = 0; ; redirects++) {
     const response = await request(url);
@@ -24,7 +24,12 @@ export const download: Download = async (first) => {
  * Returns an archive's checksum from the SHA256SUMS file next to it.
  * @throws UserError if that file cannot be read or does not list the archive
  */
-export async function readChecksum(get: Download, program: string, version: string, archive: string): Promise<string> {
+export async function readChecksum(
+  get: TextDownloader,
+  program: string,
+  version: string,
+  archive: string,
+): Promise<string> {
   const url = new URL(`${program}_${version}_SHA256SUMS`, archive).href;
   const file = new URL(archive).pathname.split("/").at(-1);
   const refuse = (reason: string): never => {

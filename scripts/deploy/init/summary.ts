@@ -1,8 +1,8 @@
 /** Formats the final output of `gvfx init`: the written file, the remaining tasks, and the next command. */
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
-import { GVFX } from "../../command/invocation";
-import type { Variables } from "../../command/io";
+import { GVFX_BASE_COMMAND } from "../../command/invocation";
+import type { ProcessEnvVariables } from "../../command/io";
 import type { PrerequisiteCheck } from "../preview/prerequisites";
 
 export function formatSummary(
@@ -10,7 +10,7 @@ export function formatSummary(
   env: Environment,
   notes: readonly string[],
   checks: readonly PrerequisiteCheck[],
-  variables: Variables,
+  variables: ProcessEnvVariables,
 ): string {
   const section = (title: string, lines: readonly string[]): string[] =>
     lines.length > 0 ? ["", title, ...lines.map((line) => `  ${line}`)] : [];
@@ -25,11 +25,11 @@ export function formatSummary(
       `The app's secrets${typeof env.alerts.destination === "string" ? "" : " and ALERT_URL, the webhook for alerts"}: deploy reads --dotenv, and prompts for required ones`,
     ]),
     "",
-    `Next: ${selected ? "" : `GVFX_ENV=${env.name} `}${GVFX} doctor`,
+    `Next: ${selected ? "" : `GVFX_ENV=${env.name} `}${GVFX_BASE_COMMAND} doctor`,
   ].join("\n");
 }
 
-function oauthNote({ tailnet }: Environment, variables: Variables): string[] {
+function oauthNote({ tailnet }: Environment, variables: ProcessEnvVariables): string[] {
   return tailnet.enabled &&
     !tailnet.oauthClientTag &&
     variables.TAILSCALE_OAUTH_CLIENT_ID &&

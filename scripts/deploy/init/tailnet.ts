@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { z } from "zod";
 import { isTailnetAddress } from "../../../environments/schema/fields";
 import { UserError } from "../../command/errors";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import { parseJson } from "../../command/json";
 
 /** Candidate paths of the Tailscale CLI. The macOS app does not put it on PATH. */
@@ -58,7 +58,10 @@ const statusSchema = z.object({
   User: z.record(z.string(), z.object({ ID: z.number(), LoginName: z.string() })).nullish(),
 });
 
-export function tailscaleCli(variables: Variables, programs: readonly string[] = TAILSCALE_CLI_PATHS): TailscaleCli {
+export function createTailscaleCli(
+  variables: ProcessEnvVariables,
+  programs: readonly string[] = TAILSCALE_CLI_PATHS,
+): TailscaleCli {
   // Without TAILSCALE_BE_CLI, the macOS app may open its window instead of acting as the CLI.
   const env = { ...variables, TAILSCALE_BE_CLI: "1" };
   const attempt = (program: string, args: readonly string[]): Promise<string | undefined> =>

@@ -6,13 +6,13 @@ import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { imageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import { checkPrerequisites } from "./prerequisites";
-import { previewPage } from "./page";
+import { renderPreviewPage } from "./page";
 import { readSynthesizedStacks } from "../../systems/terraform/manifest";
-import { prerequisitesText, previewText, summaryText, type TextOptions } from "./text";
+import { renderPrerequisitesText, renderPreviewText, renderPreviewSummary, type TerminalTextOptions } from "./text";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
@@ -22,7 +22,7 @@ const WIDTH = { least: 88, most: 120, unknown: 100 } as const;
 
 export interface PreviewDependencies extends CommandIo {
   /** Width and color of the output. @default detected from the terminal */
-  readonly look?: TextOptions;
+  readonly look?: TerminalTextOptions;
 }
 
 export function previewCommand(environment: () => Environment, io: PreviewDependencies = {}): Command {
@@ -31,41 +31,44 @@ export function previewCommand(environment: () => Environment, io: PreviewDepend
     .description("summarize what would be deployed, and write the details as an HTML page")
     .option("--all", "also print the details, and missing prerequisites", false)
     .action(
-      createActionFactory(environment, { ...io, write })((task, { all }: { readonly all: boolean }) =>
+      createCommandActionFactory(environment, { ...io, write })((task, { all }: { readonly all: boolean }) =>
         runPreview(task, look, all),
       ),
     );
 }
 
-async function runPreview(task: CommandContext, look: TextOptions, all: boolean): Promise<void> {
+async function runPreview(task: CommandContext, look: TerminalTextOptions, all: boolean): Promise<void> {
   // An invalid environment throws here, before anything is written.
   const environment = task.env;
   // Check the installed programs concurrently with synthesis.
   const pendingReport = checkPrerequisites(environment, task.variables);
   // Imported lazily: loading cdktf takes longer than any other command takes to run.
-  const [{ synthesizeInPlace }, { platformModel }] = await Promise.all([import("../../../synth"), import("./model")]);
+  const [{ synthesizeInPlace }, { buildPlatformModel: platformModel }] = await Promise.all([
+    import("../../../synth"),
+    import("./model"),
+  ]);
   const model = platformModel(
     environment,
     imageLock(environment),
     readSynthesizedStacks(synthesizeInPlace(environment)),
   );
   mkdirSync(dirname(PREVIEW_PAGE_PATH), { recursive: true });
-  writeFileSync(PREVIEW_PAGE_PATH, previewPage(model));
+  writeFileSync(PREVIEW_PAGE_PATH, renderPreviewPage(model));
 
   const report = await pendingReport;
   const details = `${PREVIEW_PAGE_PATH}, or ${gvfxInvocation(environment.name)} preview --all`;
   task.write(
     all
       ? [
-          previewText(model, look),
+          renderPreviewText(model, look),
           `With a topology diagram: ${PREVIEW_PAGE_PATH}\n`,
-          prerequisitesText(report, look),
+          renderPrerequisitesText(report, look),
         ].join("\n")
-      : summaryText(model, report, details, look),
+      : renderPreviewSummary(model, report, details, look),
   );
 }
 
-function detectTerminalOptions(): TextOptions {
+function detectTerminalOptions(): TerminalTextOptions {
   return {
     width: Math.min(WIDTH.most, Math.max(WIDTH.least, process.stdout.columns ?? WIDTH.unknown)),
     colour: Boolean(process.stdout.isTTY && !process.env.NO_COLOR),

@@ -4,13 +4,13 @@ import { JOB_KEYS } from "../../../contracts/services";
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
 import { JOB_RULES } from "../../../constructs/guardrails/rules";
 import type { Environment } from "../../../environments/schema";
-import { accessModel, type AccessModel } from "./model/access";
-import { deriveNetworkFlows, nonJobParticipants, type Flow, type FlowParticipant } from "./model/flows";
-import { imageModels, type ImageModel } from "./model/images";
-import { jobModel, jobSpecs, type JobModel } from "./model/jobs";
-import { nodeModels, type NodeModel } from "./model/nodes";
-import { secretModels, type SecretPathModel } from "./model/secrets";
-import { stackModels, stackOfJob, type StackModel } from "./model/stacks";
+import { buildTailnetAccessModel, type TailnetAccessModel } from "./model/access";
+import { deriveNetworkFlows, listNonJobFlowParticipants, type NetworkFlow, type FlowParticipant } from "./model/flows";
+import { buildImageModels, type ImageModel } from "./model/images";
+import { buildJobModel, buildAllJobSpecs, type JobModel } from "./model/jobs";
+import { buildNodeModels, type NodeModel } from "./model/nodes";
+import { buildSecretPathModels, type SecretPathModel } from "./model/secrets";
+import { buildStackModels, findStackOfJob, type StackModel } from "./model/stacks";
 import type { SynthesizedStack } from "../../systems/terraform/manifest";
 import { secretStoreName } from "../../systems/secret-store";
 import { pluralize } from "../../command/format";
@@ -22,8 +22,8 @@ export interface PlatformModel {
   readonly jobs: readonly JobModel[];
   /** Every caller and callee in the topology: jobs, people and external systems. */
   readonly parties: readonly FlowParticipant[];
-  readonly flows: readonly Flow[];
-  readonly access: AccessModel;
+  readonly flows: readonly NetworkFlow[];
+  readonly access: TailnetAccessModel;
   /** Display name of the secret store: "Vault" or "Nomad Variables". */
   readonly secretStore: string;
   readonly secrets: readonly SecretPathModel[];
@@ -35,18 +35,18 @@ export interface PlatformModel {
 }
 
 /** @param stacks the synthesized stacks, by stack id */
-export function platformModel(
+export function buildPlatformModel(
   environment: Environment,
   lock: ImageLock,
   stacks: Readonly<Record<string, SynthesizedStack>>,
 ): PlatformModel {
-  const specs = jobSpecs(environment, lock);
+  const specs = buildAllJobSpecs(environment, lock);
   const deployed = SORTED_JOB_KEYS.flatMap((key) => {
-    const stack = stackOfJob(specs[key].id, stacks);
+    const stack = findStackOfJob(specs[key].id, stacks);
     return stack ? [{ key, spec: specs[key], stack }] : [];
   });
   const ordered = deployed.map(({ spec }) => spec);
-  const jobs = deployed.map(({ key, spec, stack }) => jobModel(environment, key, spec, stack));
+  const jobs = deployed.map(({ key, spec, stack }) => buildJobModel(environment, key, spec, stack));
   const jobParties = jobs.map((job): FlowParticipant => ({
     id: job.id,
     kind: "job",
@@ -55,15 +55,15 @@ export function platformModel(
   }));
   return {
     environment: environment.name,
-    stacks: stackModels(stacks),
-    nodes: nodeModels(environment),
+    stacks: buildStackModels(stacks),
+    nodes: buildNodeModels(environment),
     jobs,
-    parties: [...jobParties, ...nonJobParticipants(environment)],
+    parties: [...jobParties, ...listNonJobFlowParticipants(environment)],
     flows: deriveNetworkFlows(environment, ordered),
-    access: accessModel(environment),
+    access: buildTailnetAccessModel(environment),
     secretStore: secretStoreName(environment),
-    secrets: secretModels(environment),
-    images: imageModels(environment, lock, ordered),
+    secrets: buildSecretPathModels(environment),
+    images: buildImageModels(environment, lock, ordered),
     requireImageDigests: environment.requireImageDigests,
     rules: [...JOB_RULES, ...RESOURCE_RULES].map(({ id, rule }) => ({ id, rule })),
   };

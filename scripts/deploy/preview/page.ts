@@ -2,18 +2,18 @@
 import type { PlatformModel } from "./model";
 import { renderHtmlDocument } from "./page/document";
 import { html } from "./page/html";
-import { renderOverview, previewSections } from "./page/sections";
-import { STYLE } from "./page/style";
+import { renderOverview, renderPreviewSections } from "./page/sections";
+import { PREVIEW_PAGE_CSS } from "./page/style";
 
-export function previewPage(model: PlatformModel): string {
+export function renderPreviewPage(model: PlatformModel): string {
   return renderHtmlDocument({
     title: `${model.environment}: tv-goldviewfx platform`,
-    style: STYLE,
+    style: PREVIEW_PAGE_CSS,
     header: html`<header>
 <p class="eyebrow">tv-goldviewfx platform, as it would be deployed</p>
 <h1>${model.environment}</h1>
 ${renderOverview(model)}
 </header>`,
-    sections: previewSections(model),
+    sections: renderPreviewSections(model),
   });
 }

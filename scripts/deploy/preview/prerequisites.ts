@@ -5,10 +5,10 @@
 import { execFile } from "node:child_process";
 import { findPlaceholders, hasClusterPlaceholders, type PlaceholderValue } from "../../../environments/placeholders";
 import type { Environment } from "../../../environments/schema";
-import { GVFX, gvfxInvocation } from "../../command/invocation";
-import { firstDeployProgress } from "../first/progress";
+import { GVFX_BASE_COMMAND, gvfxInvocation } from "../../command/invocation";
+import { readFirstDeployProgress } from "../first/progress";
 import { terraformBinary } from "../../systems/terraform/binary";
-import { hostTokenVariable } from "../../systems/terraform/token";
+import { hcpTokenVariableName } from "../../systems/terraform/token";
 import { pluralize } from "../../command/format";
 
 export interface PrerequisiteCheck {
@@ -140,7 +140,7 @@ function listDeployCredentials(
     ...caCredentials("Consul", env.consul.address),
     ...(env.vault ? caCredentials("Vault", env.vault.address) : []),
     ...(env.backend.kind === "hcp"
-      ? [{ anyOf: [[hostTokenVariable(env.backend.hostname)]], purpose: "every stack's state is in HCP Terraform" }]
+      ? [{ anyOf: [[hcpTokenVariableName(env.backend.hostname)]], purpose: "every stack's state is in HCP Terraform" }]
       : []),
   ];
 }
@@ -168,11 +168,11 @@ function nextStep(
 ): PrerequisiteReport["next"] {
   if (hasClusterPlaceholders(toFillIn))
     return {
-      command: `${GVFX} init`,
+      command: `${GVFX_BASE_COMMAND} init`,
       why: "discovers your machines and writes your environment file; changes no machine",
     };
   const gvfx = gvfxInvocation(env.name);
-  const progress = firstDeployProgress(env);
+  const progress = readFirstDeployProgress(env);
   if (progress === "done") return { command: `${gvfx} status`, why: "shows whether the platform is healthy" };
   if (progress === "unfinished") return { command: `${gvfx} deploy`, why: "resumes the first deploy" };
   if (checks.some(({ present, optional }) => !present && !optional))

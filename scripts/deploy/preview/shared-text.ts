@@ -17,7 +17,7 @@ export interface OverviewLine {
 }
 
 /** Returns the five-line overview: stacks, jobs, guardrails, secrets and images. */
-export function overviewLines(model: PlatformModel): OverviewLine[] {
+export function buildOverviewLines(model: PlatformModel): OverviewLine[] {
   const resources = model.stacks.reduce((sum, stack) => sum + stack.resources, 0);
   const apps = model.nodes.filter((node) => node.role === "app").map((node) => node.name);
   const witnesses = model.nodes.filter((node) => node.role === "witness").map((node) => node.name);

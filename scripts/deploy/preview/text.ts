@@ -1,19 +1,19 @@
 /** Renders the preview as plain text for a terminal. */
-import { groupBySection } from "../../../environments/placeholders";
+import { groupPlaceholdersBySection } from "../../../environments/placeholders";
 import type { PrerequisiteReport } from "./prerequisites";
 import type { PlatformModel } from "./model";
 import { formatParagraph, formatWrappedTable } from "./text/table";
 import {
   summarizeStack,
   mergeCrossStackReferences,
-  overviewLines,
+  buildOverviewLines,
   joinWithAnd,
   findSharedJobSettings,
   formatResourceTypes,
 } from "./shared-text";
 import { pluralize } from "../../command/format";
 
-export interface TextOptions {
+export interface TerminalTextOptions {
   /** Terminal width in columns. @default 100 */
   readonly width?: number;
   /** Whether to emphasize text with ANSI escape sequences. @default false */
@@ -34,16 +34,16 @@ const SUMMARY_WIDTH = 100;
  * Renders the one-screen preview: the overview, missing prerequisites, and the next command.
  * @param details tells the operator where to find the full preview
  */
-export function summaryText(
+export function renderPreviewSummary(
   model: PlatformModel,
   report: PrerequisiteReport,
   details: string,
-  options: TextOptions = {},
+  options: TerminalTextOptions = {},
 ): string {
   const width = Math.min(options.width ?? SUMMARY_WIDTH, SUMMARY_WIDTH);
   const paint = createColorizer(options.colour ?? false);
   const missing = report.checks.flatMap(({ name, present, optional }) => (present || optional ? [] : [name]));
-  const examples = groupBySection(report.toFillIn).map(([part]) => part);
+  const examples = groupPlaceholdersBySection(report.toFillIn).map(([part]) => part);
   const rows = [
     ...(examples.length > 0
       ? [["example", `${pluralize(report.toFillIn.length, "placeholder")} in ${joinWithAnd(examples)}`]]
@@ -66,7 +66,10 @@ function nextCommandLines({ next }: PrerequisiteReport, width: number, paint: Co
 }
 
 /** Renders the full preview of what would be deployed. */
-export function previewText(model: PlatformModel, { width = 100, colour = false }: TextOptions = {}): string {
+export function renderPreviewText(
+  model: PlatformModel,
+  { width = 100, colour = false }: TerminalTextOptions = {},
+): string {
   const paint = createColorizer(colour);
   const sections: readonly (readonly [string, readonly string[]])[] = [
     ["Stacks, in deploy order", stackLines(model, width)],
@@ -92,9 +95,9 @@ export function previewText(model: PlatformModel, { width = 100, colour = false 
 }
 
 /** Renders the local prerequisites for a diff or a deploy, found and missing, and the next command. */
-export function prerequisitesText(
+export function renderPrerequisitesText(
   report: PrerequisiteReport,
-  { width = 100, colour = false }: TextOptions = {},
+  { width = 100, colour = false }: TerminalTextOptions = {},
 ): string {
   const paint = createColorizer(colour);
   const lines = formatWrappedTable(
@@ -109,7 +112,7 @@ export function prerequisitesText(
   const left = report.toFillIn.length
     ? [
         paint("heading", `Placeholders to replace: ${pluralize(report.toFillIn.length, "value")}`),
-        ...formatWrappedTable(groupBySection(report.toFillIn), { width }),
+        ...formatWrappedTable(groupPlaceholdersBySection(report.toFillIn), { width }),
         "",
       ]
     : [];
@@ -125,7 +128,7 @@ export function prerequisitesText(
 }
 
 function overviewText(model: PlatformModel, width: number, paint: Colorize): string {
-  const lines = overviewLines(model);
+  const lines = buildOverviewLines(model);
   const rows = formatWrappedTable(
     lines.map(({ about, text }) => [about, text]),
     { width },

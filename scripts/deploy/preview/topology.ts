@@ -1,8 +1,8 @@
 /** Renders the platform's topology diagram as inline SVG. */
 import { html, rawHtml, type Html } from "./page/html";
-import { HUE_COUNT } from "./page/style";
+import { FLOW_COLOR_COUNT } from "./page/style";
 import type { PlatformModel } from "./model";
-import { TEXT_METRICS, type Box, type Drawing, type Label, type Wires } from "./topology/drawing";
+import { TEXT_METRICS, type Box, type TopologyDrawing, type Label, type FlowLineGroup } from "./topology/drawing";
 import { layOutTopology, NARROW_LAYOUT, WIDE_LAYOUT } from "./topology/layout";
 
 export type TopologyFormat = "wide" | "narrow";
@@ -10,7 +10,7 @@ export type TopologyFormat = "wide" | "narrow";
 /** Corner radius of the flow lines, in pixels. */
 const CORNER_RADIUS = 5;
 
-export function topologySvg(model: PlatformModel, format: TopologyFormat): Html {
+export function renderTopologySvg(model: PlatformModel, format: TopologyFormat): Html {
   const drawing = layOutTopology(model, format === "wide" ? WIDE_LAYOUT : NARROW_LAYOUT);
   return html`<svg class="topology ${format}" viewBox="0 0 ${drawing.width} ${drawing.height}" width="${drawing.width}" height="${drawing.height}" role="img" aria-label="${ariaLabel(model)}">
 ${drawing.boxes.map(boxSvg)}
@@ -35,23 +35,23 @@ function labelSvg({ in: box, x, y, text, whole, style, anchor }: Label): Html {
  * Renders the flow lines. Vertical segments are drawn first, so that horizontal branches pass over those of other
  * lanes.
  */
-function wiresSvg({ wires }: Drawing): Html {
-  return html`<g class="wires">${wires.map((wire) => html`<path class="hue${wire.hue % HUE_COUNT}" d="${verticalSegmentPath(wire)}"/>`)}
+function wiresSvg({ wires }: TopologyDrawing): Html {
+  return html`<g class="wires">${wires.map((wire) => html`<path class="hue${wire.hue % FLOW_COLOR_COUNT}" d="${verticalSegmentPath(wire)}"/>`)}
 ${wires.flatMap((wire) => wire.ends.map((_end, index) => html`<path class="halo" d="${horizontalBranchPath(wire, index)}"/>`))}
-${wires.map((wire) => html`<g class="hue${wire.hue % HUE_COUNT}"><title>${wire.title}</title>${wire.ends.map((end, index) => html`<path d="${horizontalBranchPath(wire, index)}"/>${endMark(end)}`)}</g>`)}</g>`;
+${wires.map((wire) => html`<g class="hue${wire.hue % FLOW_COLOR_COUNT}"><title>${wire.title}</title>${wire.ends.map((end, index) => html`<path d="${horizontalBranchPath(wire, index)}"/>${endMark(end)}`)}</g>`)}</g>`;
 }
 
-function verticalExtent({ ends }: Wires): readonly [number, number] {
+function verticalExtent({ ends }: FlowLineGroup): readonly [number, number] {
   const ys = ends.map((end) => end.y);
   return [Math.min(...ys), Math.max(...ys)];
 }
 
-function verticalSegmentPath(wire: Wires): string {
+function verticalSegmentPath(wire: FlowLineGroup): string {
   const [top, bottom] = verticalExtent(wire);
   return `M${formatCoordinate(wire.x)} ${formatCoordinate(top + CORNER_RADIUS)}V${formatCoordinate(bottom - CORNER_RADIUS)}`;
 }
 
-function horizontalBranchPath(wire: Wires, index: number): string {
+function horizontalBranchPath(wire: FlowLineGroup, index: number): string {
   const [top, bottom] = verticalExtent(wire);
   const { x, y } = wire.ends[index];
   if (y === top || y === bottom)
@@ -60,7 +60,7 @@ function horizontalBranchPath(wire: Wires, index: number): string {
 }
 
 /** Renders the end of a flow line: an arrow at a callee, a dot at a caller. */
-function endMark({ x, y, called }: Wires["ends"][number]): Html {
+function endMark({ x, y, called }: FlowLineGroup["ends"][number]): Html {
   if (called)
     return html`<path class="arrow" d="M${formatCoordinate(x - 3)} ${formatCoordinate(y - 3.5)}L${formatCoordinate(x + 4)} ${formatCoordinate(y)}L${formatCoordinate(x - 3)} ${formatCoordinate(y + 3.5)}Z"/>`;
   return html`<circle cx="${formatCoordinate(x)}" cy="${formatCoordinate(y)}" r="2.6"/>`;

@@ -8,14 +8,14 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { otherBackends } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
-import { commentMarker, formatDiffComment } from "../diff/report";
-import { createActionFactory } from "../../systems/command-context";
+import { pullRequestCommentMarker, formatDiffComment } from "../diff/report";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseList } from "../../command/options";
 import { parseStackNames } from "../stack-names";
 import { decoded } from "../../../contracts/text-file";
-import { writeComment } from "../../systems/github";
-import { mergeDiffs, readDiff } from "./merge";
+import { upsertPullRequestComment } from "../../systems/github";
+import { mergeDiffs, parseDiffJson } from "./merge";
 import { findChangedStacks } from "./changed-stacks";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
@@ -29,7 +29,7 @@ interface CommentFlags {
 }
 
 export function reviewCommand(environment: () => Environment, io: CommandIo = {}): Command {
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   const command = declareExitCodes(new Command("review"), { onError: EXIT.failed }).description(
     "for CI: list changed stacks and comment on a pull request",
   );
@@ -88,16 +88,16 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
           .map((file) => ({ file, text: decoded(readFileSync(file)) }))
           .filter(({ text }) => text.trim() !== "");
         const diff = mergeDiffs(
-          printed.map(({ file, text }) => readDiff(text, file)),
+          printed.map(({ file, text }) => parseDiffJson(text, file)),
           { environment: name, expected, absent },
         );
         const none = diff.stacks.length === 0 && "held" in diff.guardrails;
         const text = none
-          ? `${commentMarker(name)}\n## Plan of ${name}\n\nThis change touches no stack.\n`
+          ? `${pullRequestCommentMarker(name)}\n## Plan of ${name}\n\nThis change touches no stack.\n`
           : formatDiffComment(diff, { revision });
-        const url = await writeComment(
+        const url = await upsertPullRequestComment(
           { api, repository, number: Number(number), token },
-          commentMarker(name),
+          pullRequestCommentMarker(name),
           text,
           !none,
         );

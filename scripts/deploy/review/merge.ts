@@ -4,14 +4,14 @@
  */
 import { z } from "zod";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { diffSchema, type Diff, type StackOutcome } from "../diff/report";
+import { diffSchema, type EnvironmentDiff, type StackPlanOutcome } from "../diff/report";
 import { parseJson } from "../../command/json";
 
 /**
  * Parses the output of `gvfx diff --json`.
  * @throws Error if the text has another format
  */
-export function readDiff(text: string, from: string): Diff {
+export function parseDiffJson(text: string, from: string): EnvironmentDiff {
   const parsed = diffSchema.safeParse(parseJson(text));
   if (!parsed.success) throw new Error(`${from} is not what gvfx diff --json prints: ${z.prettifyError(parsed.error)}`);
   return parsed.data;
@@ -26,7 +26,10 @@ export interface MergeOptions {
 }
 
 /** @throws Error if a diff belongs to another environment */
-export function mergeDiffs(diffs: readonly Diff[], { environment, expected, absent }: MergeOptions): Diff {
+export function mergeDiffs(
+  diffs: readonly EnvironmentDiff[],
+  { environment, expected, absent }: MergeOptions,
+): EnvironmentDiff {
   const other = diffs.find((diff) => diff.environment !== environment);
   if (other)
     throw new Error(
@@ -35,7 +38,8 @@ export function mergeDiffs(diffs: readonly Diff[], { environment, expected, abse
   const broken = diffs.find(({ guardrails }) => "broken" in guardrails);
   const outcomesByStack = new Map(diffs.flatMap(({ stacks }) => stacks.map((stack) => [stack.stack, stack] as const)));
   const stacks = STACK_IDS.filter((stack) => outcomesByStack.has(stack) || expected.includes(stack)).map(
-    (stack): StackOutcome => outcomesByStack.get(stack) ?? { outcome: "failed", stack, problem: absent, refused: [] },
+    (stack): StackPlanOutcome =>
+      outcomesByStack.get(stack) ?? { outcome: "failed", stack, problem: absent, refused: [] },
   );
   const held = Math.min(...diffs.flatMap(({ guardrails }) => ("held" in guardrails ? [guardrails.held] : [])));
   return { environment, stacks, guardrails: broken?.guardrails ?? { held: Number.isFinite(held) ? held : 0 } };

@@ -2,10 +2,10 @@
 import { Command } from "commander";
 import { jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
-import { commandHints } from "../../systems/connect";
+import { createCommandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
 import { NomadClient } from "../../systems/nomad/client";
 import { findDeadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-allocations";
@@ -13,7 +13,7 @@ import { formatFailedDeployment, findFailedDeployment } from "../../systems/noma
 import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 
 export function whyCommand(environment: () => Environment, io: CommandIo = {}): Command {
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   return declareExitCodes(new Command("why"), { onError: EXIT.failed })
     .description(
       "show why a job's latest deployment failed (version, allocations, events, health checks), which system jobs are down on a node, and which tasks ran out of memory",
@@ -38,7 +38,7 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
         ]);
         const failures = deployments.filter((failure) => failure !== undefined);
         const dead = deaths.flat();
-        for (const failure of failures) write(formatFailedDeployment(failure, commandHints(env).allocation));
+        for (const failure of failures) write(formatFailedDeployment(failure, createCommandHints(env).allocation));
         for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
         // A run of a periodic job has the id <job>/periodic-<time>.
         const ofAsked = allocations.filter(({ jobId }) => asked.includes(jobId.split("/")[0]));

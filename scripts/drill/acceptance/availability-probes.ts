@@ -23,7 +23,7 @@ export interface ProbeHistory {
 }
 
 /** Awaits `work` and returns its error message, or undefined on success. */
-export function catchMessage(work: Promise<unknown>): Promise<string | undefined> {
+export function catchErrorMessage(work: Promise<unknown>): Promise<string | undefined> {
   return work.then(() => undefined, errorMessage);
 }
 
@@ -44,7 +44,7 @@ export function startProbing(
     const samples: ProbeSample[] = [];
     while (!signal.aborted && !stopped.signal.aborted) {
       const at = now() - began;
-      const failure = await catchMessage(ask(never));
+      const failure = await catchErrorMessage(ask(never));
       samples.push({ at, tookMs: now() - began - at, failure });
       await wait(Math.max(0, everyMs - samples.at(-1)!.tookMs));
     }
@@ -56,7 +56,7 @@ export function startProbing(
 /**
  * Returns the longest time between two successful probes with a failure in between, in milliseconds; 0 if none failed.
  */
-export function longestOutage({ samples }: ProbeHistory): number {
+export function measureLongestOutage({ samples }: ProbeHistory): number {
   let longest = 0;
   let lastGood = 0;
   let failed = false;
@@ -73,7 +73,7 @@ export function longestOutage({ samples }: ProbeHistory): number {
 }
 
 /** Returns a timeline lane with one bar per sequence of successful or failed probes. */
-export function probeLane({ label, samples }: ProbeHistory): TimelineLane {
+export function buildProbeTimelineLane({ label, samples }: ProbeHistory): TimelineLane {
   const stretches: { from: number; to: number; kind: "good" | "bad"; what: string }[] = [];
   for (const { at, tookMs, failure } of samples) {
     const kind = failure === undefined ? "good" : "bad";
@@ -84,10 +84,10 @@ export function probeLane({ label, samples }: ProbeHistory): TimelineLane {
   return { label, stretches };
 }
 
-export function outageFigures(watched: readonly ProbeHistory[], atMostMs?: number): Measurement[] {
+export function buildOutageMeasurements(watched: readonly ProbeHistory[], atMostMs?: number): Measurement[] {
   return watched.map((it) => ({
     title: `${it.label}: longest time without a response`,
-    value: Math.round(longestOutage(it)),
+    value: Math.round(measureLongestOutage(it)),
     unit: "ms",
     ...(atMostMs === undefined ? {} : { atMost: atMostMs }),
   }));

@@ -3,10 +3,10 @@ import { randomBytes } from "node:crypto";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
-import { withClaim, yesOption } from "../../procedure/open-claims";
+import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { ActiveClaim } from "../../procedure/lock-lifetime";
 import type { Connection } from "../../systems/connection";
-import { isDisposable } from "../../systems/connect";
+import { isDisposableEnvironment } from "../../systems/connect";
 import { createAcceptanceActionFactory, type AcceptanceDependencies } from "../../health/acceptance/action";
 import { connectDrillCluster } from "./live-cluster";
 import { runDataPlaneDrill } from "./data-plane";
@@ -68,7 +68,7 @@ export function acceptanceDrillCommands(
     new Command(name)
       .description(description)
       .option("--confirm <environment>", "environment name; required outside a lab, because users are affected")
-      .addOption(yesOption())
+      .addOption(continueWithoutClaimOption())
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
@@ -77,7 +77,7 @@ export function acceptanceDrillCommands(
           async (task, { confirm, yes }: { readonly confirm?: string; readonly yes: boolean }) => {
             const { env, connection, say, signal } = task;
             const inLab = `GVFX_ENV=lab npm run gvfx -- drill ${name}`;
-            if (labOnly && !isDisposable(env))
+            if (labOnly && !isDisposableEnvironment(env))
               throw new Error(`this drill kills a machine, so it runs only in a lab: ${inLab}`);
             requireConfirmation(env, confirm, `disrupts parts of "${env.name}" while it serves users`, inLab);
             const opened = await world(connection, signal);

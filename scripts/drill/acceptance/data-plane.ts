@@ -8,7 +8,7 @@ import type { HeldClaim } from "../../procedure/claims";
 import { fail, pass } from "../../command/outcome";
 import type { CheckResult, Measurement } from "../../health/acceptance/result";
 import { waitUntilNoProblems, type DrillOutcome } from "./failover";
-import { startProbing, outageFigures, probeLane, type ProbeTarget } from "./availability-probes";
+import { startProbing, buildOutageMeasurements, buildProbeTimelineLane, type ProbeTarget } from "./availability-probes";
 import type { DrillCluster } from "./cluster";
 
 const RESTARTED_JOBS = [JOBS.postgres, JOBS.objectstore, JOBS.convex] as const;
@@ -121,7 +121,7 @@ export async function runDataPlaneDrill(
   const writes: Measurement = { title: "writes acknowledged", value: stored.size, unit: "files" };
   return {
     checks,
-    figures: [writes, ...outageFigures(watched)],
-    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(probeLane)],
+    figures: [writes, ...buildOutageMeasurements(watched)],
+    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(buildProbeTimelineLane)],
   };
 }

@@ -6,7 +6,13 @@ import { JOBS } from "../../../contracts/services";
 import { fail, pass, type Outcome } from "../../command/outcome";
 import type { CheckResult, Measurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
-import { catchMessage, startProbing, outageFigures, probeLane, longestOutage } from "./availability-probes";
+import {
+  catchErrorMessage,
+  startProbing,
+  buildOutageMeasurements,
+  buildProbeTimelineLane,
+  measureLongestOutage,
+} from "./availability-probes";
 import type { HealthyAllocation, DrillCluster } from "./cluster";
 
 /** Jobs that can change nodes. The data plane is pinned to its node, and system jobs run on both. */
@@ -32,7 +38,7 @@ export interface DrillOutcome {
 }
 
 /** Returns the failed outcome of a drill that could not start. */
-export function failPrecondition(title: string, detail: string, fix: string): DrillOutcome {
+export function preconditionFailureOutcome(title: string, detail: string, fix: string): DrillOutcome {
   return { checks: [{ id: "before", title, outcome: fail(detail, fix) }], figures: [], lanes: [] };
 }
 
@@ -58,11 +64,11 @@ export async function runFailoverDrill(
     ...(missing.length > 0 ? [`no running allocation of ${missing.join(", ")}`] : []),
     ...((await world.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
   ];
-  const errors = await Promise.all(world.targets.map(({ ask }) => catchMessage(ask(signal))));
+  const errors = await Promise.all(world.targets.map(({ ask }) => catchErrorMessage(ask(signal))));
   for (const [index, { label }] of world.targets.entries())
     if (errors[index] !== undefined) unmetPreconditions.push(`${label}: ${errors[index]}`);
   if (unmetPreconditions.length > 0)
-    return failPrecondition(
+    return preconditionFailureOutcome(
       "the platform is healthy before the drill",
       unmetPreconditions.join("; "),
       "resolve that first, or wait: a drill needs a healthy platform",
@@ -117,7 +123,7 @@ export async function runFailoverDrill(
       failed.length === 0
         ? pass(`${asked} of ${asked} requests were answered`)
         : fail(
-            `${failed.length} of ${asked} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(longestOutage)))} ms at most`,
+            `${failed.length} of ${asked} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms at most`,
             "see the gateway and the drain of that service in docs/guides/lab.md",
           ),
   });
@@ -135,8 +141,8 @@ export async function runFailoverDrill(
     });
   return {
     checks,
-    figures: [...gaps, ...outageFigures(watched)],
-    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(probeLane)],
+    figures: [...gaps, ...buildOutageMeasurements(watched)],
+    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(buildProbeTimelineLane)],
   };
 }
 

@@ -5,13 +5,13 @@
  */
 import { fail, pass } from "../../command/outcome";
 import type { CheckResult } from "../../health/acceptance/result";
-import { failPrecondition, waitUntilNoProblems, type DrillOutcome } from "./failover";
+import { preconditionFailureOutcome, waitUntilNoProblems, type DrillOutcome } from "./failover";
 import {
-  catchMessage,
+  catchErrorMessage,
   startProbing,
-  outageFigures,
-  probeLane,
-  longestOutage,
+  buildOutageMeasurements,
+  buildProbeTimelineLane,
+  measureLongestOutage,
   type ProbeTarget,
 } from "./availability-probes";
 import type { DrillCluster } from "./cluster";
@@ -53,7 +53,7 @@ export async function runInferenceDrill(
   const lost = appNodes.find((node) => node !== dataNode)!;
   const before = (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService);
   if (!before.some(({ node }) => node === lost) || !before.some(({ node }) => node === dataNode))
-    return failPrecondition(
+    return preconditionFailureOutcome(
       "a replica of the RL service on each app node",
       `they are on ${before.map(({ node }) => node).join(", ") || "no node"}`,
       before.length < 2
@@ -62,14 +62,14 @@ export async function runInferenceDrill(
     );
   const inferences: ProbeTarget = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
   // The first inference request trains a model. That must finish before the two measured training runs start.
-  const unable = await catchMessage(world.infer(dataNode));
+  const unable = await catchErrorMessage(world.infer(dataNode));
   if (unable !== undefined)
-    return failPrecondition("the RL service infers", unable, `see why: gvfx why ${JOBS.rlService}`);
+    return preconditionFailureOutcome("the RL service infers", unable, `see why: gvfx why ${JOBS.rlService}`);
   // Two concurrent trainings go to different replicas, because the gateway picks the replica with fewer requests.
   // Nothing else is requested meanwhile.
   const trainings: Promise<string | undefined>[] = [];
   for (let n = 0; n < 2; n++) {
-    trainings.push(catchMessage(world.train(dataNode)));
+    trainings.push(catchErrorMessage(world.train(dataNode)));
     await clock.wait(TRAINING_STAGGER_MS);
   }
   const watch = startProbing([inferences], clock, signal, 100);
@@ -116,7 +116,7 @@ export async function runInferenceDrill(
     watch.stop();
   }
   const [watched] = await watch.done;
-  const outage = longestOutage(watched);
+  const outage = measureLongestOutage(watched);
   const bad = watched.samples.filter(({ failure }) => failure !== undefined);
   checks.push({
     id: "inference",
@@ -133,7 +133,7 @@ export async function runInferenceDrill(
   });
   return {
     checks,
-    figures: outageFigures([watched], MAX_OUTAGE_MS),
-    lanes: [{ label: "injected fault", stretches: faults }, probeLane(watched)],
+    figures: buildOutageMeasurements([watched], MAX_OUTAGE_MS),
+    lanes: [{ label: "injected fault", stretches: faults }, buildProbeTimelineLane(watched)],
   };
 }

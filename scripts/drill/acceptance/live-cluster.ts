@@ -4,16 +4,16 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
 import { createConvexQueryClient } from "../../systems/convex/queries";
-import { apiAddresses, backfillAccess } from "../../data/backfill/backfill-access";
+import { apiAddresses, createBackfillAccess } from "../../data/backfill/backfill-access";
 import { convexAddress } from "../../systems/convex/access";
 import { createLabFaultInjector } from "../../lab/break/command";
-import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
 import { requireLab } from "../../systems/connect";
 import { NomadOperator } from "../../systems/nomad/operator";
-import { frontendAddresses, rlAddresses } from "../../health/acceptance/options";
+import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/options";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
 import type { FileStore } from "./cluster";
@@ -38,9 +38,9 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
   const { env } = connection;
   // Draining a node requires the management token.
   const nomad = new NomadOperator(connection.nomad("management"));
-  const { data } = backfillAccess(connection, "nomad", signal);
-  const lease = leaseAccess(connection);
-  const rl = new Map(rlAddresses(connection, "nomad").map((url, index) => [env.nodes[index].name, url]));
+  const { data } = createBackfillAccess(connection, "nomad", signal);
+  const lease = createWorkerLeaseClients(connection);
+  const rl = new Map(rlServiceAddresses(connection, "nomad").map((url, index) => [env.nodes[index].name, url]));
   const pairs = env.markets.crypto;
   let trained: Promise<z.output<typeof modelSchema>> | undefined;
   const model = () =>

@@ -28,7 +28,7 @@ export function portsToTest({ grants }: Pick<TailnetPolicy, "grants">): number[]
  * @param machines the environment's machines; traffic between two machines without a platform tag is not tested
  * @param people groups whose access a machine with a user identity may also have
  */
-export function planAttempts(
+export function planConnectionAttempts(
   policy: Pick<TailnetPolicy, "grants" | "ownedTags" | "sharedTags">,
   from: Party,
   machines: readonly Party[],

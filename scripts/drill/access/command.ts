@@ -3,12 +3,12 @@ import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet, tailnetPolicy } from "../../../constructs/tailnet/policy";
-import type { ActionFactory } from "../../systems/command-context";
+import type { CommandActionFactory } from "../../systems/command-context";
 import { formatTable } from "../../command/format";
 import { EXIT } from "../../command/exit-codes";
-import type { Connection, ProbeHost } from "../../systems/connection";
+import type { Connection, NetworkProbeHost } from "../../systems/connection";
 import { groupBy } from "../../command/collections";
-import { planAttempts, identifyLocalHost, type ConnectionAttempt } from "./attempts";
+import { planConnectionAttempts, identifyLocalHost, type ConnectionAttempt } from "./attempts";
 import { findReachableTargets } from "./connections";
 
 interface ConnectionResult {
@@ -25,8 +25,8 @@ interface ConnectionResult {
  */
 export function registerAccessDrill(
   drill: Command,
-  run: ActionFactory,
-  listProbeHosts: (connection: Connection) => readonly ProbeHost[] = (connection) => connection.probeHosts(),
+  run: CommandActionFactory,
+  listProbeHosts: (connection: Connection) => readonly NetworkProbeHost[] = (connection) => connection.probeHosts(),
 ): void {
   drill
     .command("access")
@@ -48,7 +48,10 @@ Exit status: 0 access matches the policy, 1 it does not.`,
         const ownAddresses = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
         const probeHosts = listProbeHosts(connection).map((host) => identifyLocalHost(host, machines, ownAddresses));
         const people = [env.tailnet.operatorGroup, env.tailnet.userGroup];
-        const plans = probeHosts.map((from) => ({ from, attempts: planAttempts(policy, from, machines, people) }));
+        const plans = probeHosts.map((from) => ({
+          from,
+          attempts: planConnectionAttempts(policy, from, machines, people),
+        }));
         const first = await attemptConnections(plans, signal);
         for (const { from, attempts } of plans) say(`${from.name}: ${attempts.length} connections tried`);
         // Hundreds of parallel connections can time out on a small machine, so retry those that failed although the
@@ -73,11 +76,11 @@ Exit status: 0 access matches the policy, 1 it does not.`,
 }
 
 interface HostAttempts {
-  readonly from: ProbeHost;
+  readonly from: NetworkProbeHost;
   readonly attempts: readonly ConnectionAttempt[];
 }
 
-const formatConnection = (from: ProbeHost, { to, port }: ConnectionAttempt): string =>
+const formatConnection = (from: NetworkProbeHost, { to, port }: ConnectionAttempt): string =>
   `${from.name} ${to.address}:${port}`;
 
 /** Attempts the connections, and returns those that reached their target, formatted by `formatConnection`. */

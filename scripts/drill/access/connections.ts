@@ -1,5 +1,5 @@
 /** Opens TCP connections from a machine using only bash, xargs and sleep, because macOS has no `timeout`. */
-import type { ProbeHost } from "../../systems/connection";
+import type { NetworkProbeHost } from "../../systems/connection";
 
 /** Connection timeout. A tailnet silently drops denied packets, and a relayed connection takes up to a second. */
 const CONNECT_TIMEOUT_SECONDS = 3;
@@ -10,7 +10,7 @@ const MAX_PARALLEL_CONNECTIONS = 64;
  * @param targets each as `address:port`
  */
 export async function findReachableTargets(
-  { run, name }: ProbeHost,
+  { run, name }: NetworkProbeHost,
   targets: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {

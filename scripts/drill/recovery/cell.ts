@@ -5,7 +5,7 @@
 import { Duration } from "../../../contracts/units";
 import type { LoadResult } from "../../lab/load/tally";
 import { measurePaging, type PagingMeasurements, type ReceivedAlerts } from "./paging";
-import type { RecoveryCell } from "./matrix";
+import type { RecoveryMatrixCell } from "./matrix";
 
 export interface LabHealth {
   /** Human-readable descriptions of what is unhealthy. */
@@ -18,9 +18,9 @@ export interface LabHealth {
 export interface RecoveryLab {
   readonly checkHealth: () => Promise<LabHealth>;
   /** Starts the operation that the fault interrupts. @returns a function that ends the operation */
-  readonly begin: (moment: RecoveryCell["moment"]) => Promise<() => Promise<void>>;
-  readonly injectFault: (fault: RecoveryCell["fault"]) => Promise<void>;
-  readonly healFault: (fault: RecoveryCell["fault"]) => Promise<void>;
+  readonly begin: (moment: RecoveryMatrixCell["moment"]) => Promise<() => Promise<void>>;
+  readonly injectFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
+  readonly healFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
   /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
@@ -56,7 +56,7 @@ export interface RecoveryResult extends PagingMeasurements {
 /** The recovery time that the platform guarantees. */
 export const RECOVERY_TIME_LIMIT = Duration.minutes(2);
 /** An outage of trading or serving that lasts this long must have triggered a page. */
-export const PAGE_TIME_LIMIT = Duration.seconds(60);
+export const PAGING_TIME_LIMIT = Duration.seconds(60);
 /**
  * Time to wait for an alert to resolve. The guardian resolves it after a few healthy checks, but may never do so if it
  * restarted after paging.
@@ -72,7 +72,7 @@ const POLL_INTERVAL = Duration.seconds(1);
  * Injects one fault during one operation, and measures paging and recovery.
  * @throws Error if the lab is unhealthy before the fault, because the result would prove nothing
  */
-export async function runCell(cell: RecoveryCell, scene: RecoveryLab): Promise<RecoveryResult> {
+export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: RecoveryLab): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
   const before = await waitUntilHealthy(scene, scene.now());
   if (before.wellAt === undefined)
@@ -183,8 +183,8 @@ async function waitUntilHealthy(
  * guardian's heartbeat to the dead man's switch did not stop.
  */
 export function isSilentOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
-  const paged = page !== null && page.afterSeconds <= PAGE_TIME_LIMIT.seconds;
-  return Math.max(noWorkerMs, notServingMs) >= PAGE_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;
+  const paged = page !== null && page.afterSeconds <= PAGING_TIME_LIMIT.seconds;
+  return Math.max(noWorkerMs, notServingMs) >= PAGING_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;
 }
 
 export function hasRecoveredInTime({ wellAfterSeconds, twoWorkersMs }: RecoveryResult): boolean {

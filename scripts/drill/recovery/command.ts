@@ -6,27 +6,27 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
-import type { ActionFactory } from "../../systems/command-context";
+import type { CommandActionFactory } from "../../systems/command-context";
 import { parseList, parseSubset, parsePositiveInteger } from "../../command/options";
 import { EXIT } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 import { Interrupted } from "../../command/errors";
 import {
-  PAGE_TIME_LIMIT,
+  PAGING_TIME_LIMIT,
   hasRecoveredInTime,
-  runCell,
+  runRecoveryMatrixCell,
   isSilentOutage,
   RECOVERY_TIME_LIMIT,
   type RecoveryResult,
 } from "./cell";
 import { openRecoveryLab } from "./lab";
 import {
-  quickCells,
+  listQuickModeMatrixCells,
   RECOVERY_FAULTS,
-  RECOVERY_MOMENTS,
-  sampleCells,
-  whyNotApplicable,
-  type RecoveryCell,
+  INTERRUPTED_OPERATIONS,
+  sampleRecoveryMatrixCells,
+  findFaultSkipReason,
+  type RecoveryMatrixCell,
 } from "./matrix";
 
 interface RecoveryFlags {
@@ -38,7 +38,7 @@ interface RecoveryFlags {
 }
 
 const FAULT_IDS = RECOVERY_FAULTS.map(({ id }) => id);
-const MOMENT_IDS = RECOVERY_MOMENTS.map(({ id }) => id);
+const MOMENT_IDS = INTERRUPTED_OPERATIONS.map(({ id }) => id);
 const DEFAULT_FAULT_DURATIONS = [Duration.seconds(20), Duration.seconds(90), Duration.minutes(10)];
 const DEFAULT_SEED = 1;
 const RESULTS_FOLDER = ".gvfx/lab/recovery";
@@ -49,7 +49,7 @@ const RESULTS_FOLDER = ".gvfx/lab/recovery";
  */
 export function registerRecoveryDrill(
   drill: Command,
-  run: ActionFactory,
+  run: CommandActionFactory,
   open: typeof openRecoveryLab = openRecoveryLab,
 ): void {
   drill
@@ -84,13 +84,13 @@ Faults:
 ${RECOVERY_FAULTS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
 
 Moments, by what happens when the fault begins:
-${RECOVERY_MOMENTS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
+${INTERRUPTED_OPERATIONS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
 
 Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fault until it has paged: 20 to 65 s.
 --seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
 
 It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${RESULTS_FOLDER}.
-Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, and every outage of ${PAGE_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT.interrupted} interrupted.`,
+Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, and every outage of ${PAGING_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, printResult, json, write, signal }, flags: RecoveryFlags, command: Command) => {
@@ -100,11 +100,11 @@ Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two wo
         );
         const seed = flags.seed ?? (selected ? undefined : DEFAULT_SEED);
         const startedAt = new Date();
-        const wanted = flags.quick ? quickCells() : selectCells({ ...flags, seed });
-        const cells = wanted.filter(({ fault }) => !whyNotApplicable(fault, env, lab));
+        const wanted = flags.quick ? listQuickModeMatrixCells() : selectCells({ ...flags, seed });
+        const cells = wanted.filter(({ fault }) => !findFaultSkipReason(fault, env, lab));
         if (cells.length === 0)
           throw new Error(
-            `no selected fault applies: ${[...new Set(wanted.map(({ fault }) => whyNotApplicable(fault, env, lab)))].join("; ")}. ` +
+            `no selected fault applies: ${[...new Set(wanted.map(({ fault }) => findFaultSkipReason(fault, env, lab)))].join("; ")}. ` +
               "Fix: select other faults with --faults",
           );
         const say = json ? (): undefined => undefined : write;
@@ -115,7 +115,7 @@ Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two wo
             say(
               `\n${index + 1}/${cells.length} ${cell.fault.title} lost for ${cell.lasts}${cell.atMost ? ` to ${cell.atMost}` : ""}, during ${cell.moment.title}`,
             );
-            results.push(await runCell(cell, scene));
+            results.push(await runRecoveryMatrixCell(cell, scene));
             saveResults(results, seed, startedAt);
             say(formatCellOutcome(results.at(-1)!));
             // Stop here: what this run left broken would distort the next run's result.
@@ -128,17 +128,17 @@ Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two wo
         }
         const all =
           results.length === cells.length && results.every(hasRecoveredInTime) && !results.some(isSilentOutage);
-        printResult({ passed: all, seed, results }, () => `\n${recoveryTable(results)}`);
+        printResult({ passed: all, seed, results }, () => `\n${formatRecoveryResultsTable(results)}`);
         return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
       }),
     );
 }
 
-function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryCell[] {
-  if (seed !== undefined) return sampleCells(seed).filter(({ fault }) => faults.includes(fault.id));
+function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryMatrixCell[] {
+  if (seed !== undefined) return sampleRecoveryMatrixCells(seed).filter(({ fault }) => faults.includes(fault.id));
   return lasts.flatMap((time) =>
     RECOVERY_FAULTS.filter(({ id }) => faults.includes(id)).flatMap((fault) =>
-      RECOVERY_MOMENTS.filter(({ id }) => moments.includes(id)).map((moment) => ({ fault, moment, lasts: time })),
+      INTERRUPTED_OPERATIONS.filter(({ id }) => moments.includes(id)).map((moment) => ({ fault, moment, lasts: time })),
     ),
   );
 }
@@ -173,7 +173,7 @@ function formatPage(result: RecoveryResult): string {
 }
 
 /** Formats the results as a Markdown table, for the terminal and the docs. */
-export function recoveryTable(results: readonly RecoveryResult[]): string {
+export function formatRecoveryResultsTable(results: readonly RecoveryResult[]): string {
   return [
     "| fault | for | during | healthy after | last to recover | two workers | no worker | failed requests | not serving | time to page | causes | resolutions | longest heartbeat gap |",
     "|---|---|---|---|---|---|---|---|---|---|---|---|---|",

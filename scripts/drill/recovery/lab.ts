@@ -4,16 +4,16 @@ import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { createLabFaultInjector } from "../../lab/break/command";
 import type { FaultRecord } from "../../lab/break/ledger";
-import { startLoad } from "../../lab/load/generator";
+import { startLoadTest } from "../../lab/load/generator";
 import { collectStatus } from "../../lab/status/collect";
-import { Engine } from "../../systems/docker";
+import { DockerClient } from "../../systems/docker";
 import { connect } from "../../systems/connect";
 import { parseJsonBody, request } from "../../systems/http";
-import { labMachines, publishedAddress } from "../../systems/lab/machines";
+import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/machines";
 import { NomadOperator } from "../../systems/nomad/operator";
 import { readSecretValue } from "../../systems/secrets";
 import { openDrillLab, publishedUrl } from "../local-lab";
-import { withoutDrillChanges, withVersion } from "../job-variants";
+import { withoutDrillChanges, withForcedJobVersion } from "../job-variants";
 import { RECOVERY_TIME_LIMIT, type RecoveryLab } from "./cell";
 import { receivedAlertsSchema } from "./paging";
 import { measureApiDowntime } from "./api-downtime";
@@ -33,8 +33,8 @@ export async function openRecoveryLab(
   lab: Lab,
   { signal, say }: { readonly signal: AbortSignal; readonly say: (line: string) => void },
 ): Promise<{ readonly scene: RecoveryLab; readonly close: () => Promise<void> }> {
-  const engine = new Engine();
-  const machines = labMachines(env, lab);
+  const engine = new DockerClient();
+  const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
   const receiver = publishedUrl(
     machines.find(({ role }) => role === "exchange")!,
@@ -102,7 +102,7 @@ export async function openRecoveryLab(
           const job = await operator.job(moment.deploys);
           if (!job) throw new Error(`${moment.deploys} is not deployed; bring the lab up with: npm run lab`);
           versions.add(moment.deploys);
-          await operator.register(withVersion(job, `${Date.now()}`));
+          await operator.register(withForcedJobVersion(job, `${Date.now()}`));
           say(`${moment.deploys}: a new version is deployed`);
         }
         if ("restarts" in moment) await breaker.break("kill", [moment.restarts], {}, say);
@@ -127,8 +127,8 @@ export async function openRecoveryLab(
         Promise.all(
           nodes.map(
             (node) =>
-              startLoad({
-                url: `http://${publishedAddress(node, env.ports.api)}`,
+              startLoadTest({
+                url: `http://${findPublishedPortAddress(node, env.ports.api)}`,
                 rate: REQUESTS_PER_SECOND,
                 reads: ["/health", "/ops/ingestion/runs?page_size=1"],
                 token,

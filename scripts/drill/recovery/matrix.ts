@@ -97,7 +97,7 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
 ];
 
 /** Returns why a fault does not apply to this lab, or undefined if it applies. */
-export function whyNotApplicable(
+export function findFaultSkipReason(
   fault: RecoveryFault,
   env: Environment,
   lab: Pick<Lab, "tailnet">,
@@ -113,7 +113,7 @@ export function whyNotApplicable(
 }
 
 /** The operations that can be in progress when a fault begins. */
-export const RECOVERY_MOMENTS = [
+export const INTERRUPTED_OPERATIONS = [
   { id: "steady", title: "nothing" },
   { id: "deploy-worker", title: "a deploy of the worker", deploys: JOBS.worker },
   { id: "deploy-api", title: "a deploy of the API", deploys: JOBS.api },
@@ -122,11 +122,11 @@ export const RECOVERY_MOMENTS = [
   { id: "restart", title: "a restart of the API's processes", restarts: JOBS.api },
   { id: "drain", title: "a drain of the other app node", drains: true },
 ] as const;
-export type RecoveryMoment = (typeof RECOVERY_MOMENTS)[number];
+export type InterruptedOperation = (typeof INTERRUPTED_OPERATIONS)[number];
 
-export interface RecoveryCell {
+export interface RecoveryMatrixCell {
   readonly fault: RecoveryFault;
-  readonly moment: RecoveryMoment;
+  readonly moment: InterruptedOperation;
   readonly lasts: Duration;
   /**
    * Maximum duration of the fault. If no page has arrived after `lasts`, the fault continues until one does.
@@ -140,7 +140,7 @@ const SHORT_FAULT_DURATION = Duration.seconds(20);
 const PAST_DEPLOYMENT_DEADLINE = Duration.seconds(90);
 
 /** The combinations that `--quick` runs: each fault during the operation in which it is known to do the most harm. */
-const QUICK_CELLS: readonly (readonly [fault: string, moment: RecoveryMoment["id"], lasts: Duration])[] = [
+const QUICK_CELLS: readonly (readonly [fault: string, moment: InterruptedOperation["id"], lasts: Duration])[] = [
   ["vault", "deploy-worker", PAST_DEPLOYMENT_DEADLINE],
   ["vault", "deploy-api", SHORT_FAULT_DURATION],
   ["consul", "restart", SHORT_FAULT_DURATION],
@@ -162,11 +162,11 @@ const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
  * Returns a seeded random sample that pairs each fault with one operation to interrupt. Operations are drawn without
  * replacement, so that each occurs even in a lab that skips the tailnet faults.
  */
-export function sampleCells(seed: number): RecoveryCell[] {
+export function sampleRecoveryMatrixCells(seed: number): RecoveryMatrixCell[] {
   const random = new Random(seed);
-  const undrawn: RecoveryMoment[] = [];
+  const undrawn: InterruptedOperation[] = [];
   return RECOVERY_FAULTS.map((fault) => {
-    if (undrawn.length === 0) undrawn.push(...RECOVERY_MOMENTS);
+    if (undrawn.length === 0) undrawn.push(...INTERRUPTED_OPERATIONS);
     const [moment] = undrawn.splice(random.below(undrawn.length), 1);
     return {
       fault,
@@ -177,9 +177,9 @@ export function sampleCells(seed: number): RecoveryCell[] {
   });
 }
 
-export const quickCells = (): RecoveryCell[] =>
+export const listQuickModeMatrixCells = (): RecoveryMatrixCell[] =>
   QUICK_CELLS.map(([fault, moment, lasts]) => ({
     fault: RECOVERY_FAULTS.find(({ id }) => id === fault)!,
-    moment: RECOVERY_MOMENTS.find(({ id }) => id === moment)!,
+    moment: INTERRUPTED_OPERATIONS.find(({ id }) => id === moment)!,
     lasts,
   }));

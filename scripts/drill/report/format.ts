@@ -1,9 +1,9 @@
 /** Formats times, commits and descriptions for the drill report. */
 import { pluralize } from "../../command/format";
-import type { EarlierRuns, Policy } from "../result";
+import type { CarriedOverRuns, WorkerJobPolicy } from "../result";
 
 /** One-line description of each worker policy that the drill compares. */
-export const POLICY_DESCRIPTIONS: Readonly<Record<Policy, string>> = {
+export const POLICY_DESCRIPTIONS: Readonly<Record<WorkerJobPolicy, string>> = {
   lease: "the platform's worker, which runs only while it holds the lease",
   plain:
     "the same program under the usual hand-written policy: no lease, no disconnect block, rescheduled without limit",
@@ -36,7 +36,7 @@ export function shortCommit(commit: string): string {
  * @param code formats an identifier, for example with backticks
  */
 export function describeEarlierRuns(
-  { commit, values, runs }: EarlierRuns,
+  { commit, values, runs }: CarriedOverRuns,
   code: (text: string) => string = (text) => text,
 ): string {
   const count = runs.reduce((sum, { repetitions }) => sum + repetitions.length, 0);

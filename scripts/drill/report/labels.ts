@@ -1,19 +1,19 @@
 /** Lays out timeline labels so that they do not overlap at the drawing's minimum width, and therefore at any width. */
-import { truncateToWidth, textWidth } from "../../deploy/preview/topology/drawing";
-import { MIN_WIDTH_PX } from "./scale";
+import { truncateToWidth, estimateTextWidth } from "../../deploy/preview/topology/drawing";
+import { MIN_TIMELINE_WIDTH_PX } from "./scale";
 
 /** Distance between a line and its label, in pixels. */
 export const LABEL_OFFSET_PX = 7;
 /** Minimum distance between two labels, in pixels. */
 const LABEL_GAP_PX = 6;
 
-export type Anchor = "start" | "middle" | "end";
+export type SvgTextAnchor = "start" | "middle" | "end";
 
 export interface PlacedLabel {
   readonly text: string;
   /** The full text, if `text` was truncated. */
   readonly whole?: string;
-  readonly anchor: Anchor;
+  readonly anchor: SvgTextAnchor;
   /** Label row, where 0 is nearest to the lanes. */
   readonly row: number;
 }
@@ -35,7 +35,7 @@ export function placeEventLabels(events: readonly { readonly share: number; read
     .map((event, index) => ({ ...event, index }))
     .sort((a, b) => b.share - a.share || b.index - a.index);
   for (const { share, text, index } of fromRight) {
-    const candidates = candidatePositions(share * MIN_WIDTH_PX, text);
+    const candidates = candidatePositions(share * MIN_TIMELINE_WIDTH_PX, text);
     const clear = candidates
       .flatMap((label) => placeInLowestFreeRow(label, taken, lineCrossesLabel))
       .sort((a, b) => a.row - b.row)[0];
@@ -52,14 +52,16 @@ export function placeEventLabels(events: readonly { readonly share: number; read
  * Positions a label to the right of its line if it fits, otherwise to the left. Truncates it if neither side has room.
  */
 function candidatePositions(x: number, text: string): Omit<LabelBox, "row">[] {
-  const width = textWidth(text, "detail");
+  const width = estimateTextWidth(text, "detail");
   const right = { text, anchor: "start", x, left: x, right: x + LABEL_OFFSET_PX + width } as const;
   const left = { text, anchor: "end", x, left: x - LABEL_OFFSET_PX - width, right: x } as const;
-  if (right.right <= MIN_WIDTH_PX) return [right];
+  if (right.right <= MIN_TIMELINE_WIDTH_PX) return [right];
   if (left.left >= 0) return [left];
-  const room = Math.max(x, MIN_WIDTH_PX - x) - LABEL_OFFSET_PX;
+  const room = Math.max(x, MIN_TIMELINE_WIDTH_PX - x) - LABEL_OFFSET_PX;
   const cut = truncateToWidth(text, room, "detail");
-  return [x > MIN_WIDTH_PX / 2 ? { ...left, ...cut, left: 0 } : { ...right, ...cut, right: MIN_WIDTH_PX }];
+  return [
+    x > MIN_TIMELINE_WIDTH_PX / 2 ? { ...left, ...cut, left: 0 } : { ...right, ...cut, right: MIN_TIMELINE_WIDTH_PX },
+  ];
 }
 
 function placeInLowestFreeRow(
@@ -89,7 +91,7 @@ function lineCrossesLabel(one: LabelBox, other: LabelBox): boolean {
   return one.row > other.row && one.x > other.left - 2 && one.x < other.right + 2;
 }
 
-export interface DimensionLine {
+export interface DurationMarker {
   /**
    * Start of the marker that spans a worker overlap or gap. Like `to`, it is a fraction of the drawing's
    * width.
@@ -99,32 +101,34 @@ export interface DimensionLine {
   readonly text: string;
 }
 
-export interface PlacedDimension {
+export interface PlacedDurationLabel {
   /** Position as a fraction of the width. */
   readonly at: number;
   /** Horizontal offset from `at`, in pixels. */
   readonly shift: number;
-  readonly anchor: Anchor;
+  readonly anchor: SvgTextAnchor;
 }
 
 /**
  * Places the labels of the timeline's overlap and gap markers in one row, giving earlier ones priority. A label without
  * room yields undefined.
  */
-export function placeDimensionLabels(dimensions: readonly DimensionLine[]): (PlacedDimension | undefined)[] {
+export function placeDurationLabels(dimensions: readonly DurationMarker[]): (PlacedDurationLabel | undefined)[] {
   const taken: { left: number; right: number }[] = [];
   return dimensions.map(({ from, to, text }) => {
-    const width = textWidth(text, "detail");
-    const place = (at: number, shift: number, anchor: Anchor) => {
-      const left = at * MIN_WIDTH_PX + shift - { start: 0, middle: width / 2, end: width }[anchor];
+    const width = estimateTextWidth(text, "detail");
+    const place = (at: number, shift: number, anchor: SvgTextAnchor) => {
+      const left = at * MIN_TIMELINE_WIDTH_PX + shift - { start: 0, middle: width / 2, end: width }[anchor];
       return { at, shift, anchor, left, right: left + width };
     };
     const choices = [place(to, LABEL_OFFSET_PX, "start"), place(from, -LABEL_OFFSET_PX, "end")];
-    if ((to - from) * MIN_WIDTH_PX >= width + 2 * LABEL_GAP_PX + 8)
+    if ((to - from) * MIN_TIMELINE_WIDTH_PX >= width + 2 * LABEL_GAP_PX + 8)
       choices.unshift(place((from + to) / 2, 0, "middle"));
     const chosen = choices.find(
       (choice) =>
-        choice.left >= 0 && choice.right <= MIN_WIDTH_PX && !taken.some((other) => overlapsHorizontally(choice, other)),
+        choice.left >= 0 &&
+        choice.right <= MIN_TIMELINE_WIDTH_PX &&
+        !taken.some((other) => overlapsHorizontally(choice, other)),
     );
     if (!chosen) return undefined;
     taken.push(chosen);

@@ -1,10 +1,17 @@
 /** Assigns workers to timeline lanes: one lane per node, plus another for each worker that ran there concurrently. */
 import type { Interval } from "../analysis-intervals";
-import { FROZEN_AFTER_MS, TICK_MS, type CaseRun, type LeasePhase, type Policy, type RunningInterval } from "../result";
+import {
+  WORKER_FROZEN_AFTER_MS,
+  HEARTBEAT_TICK_MS,
+  type DrillCaseRun,
+  type LeasePhase,
+  type WorkerJobPolicy,
+  type WorkerRunningInterval,
+} from "../result";
 
-export interface Lane {
+export interface WorkerTimelineLane {
   readonly node: string;
-  readonly stretches: readonly (RunningInterval & {
+  readonly stretches: readonly (WorkerRunningInterval & {
     /** The worker's number among the workers of the same job, from 1 in start order. */ readonly ordinal: number;
   })[];
   readonly phases: readonly (Interval & Pick<LeasePhase, "phase" | "reason" | "allocation">)[];
@@ -14,13 +21,17 @@ export interface Lane {
  * Returns the timeline lanes of the leased or the plain workers in one drill run.
  * @param nodes in display order, including nodes without a worker, so that the lanes of both worker jobs match
  */
-export function assignLanes(policy: Policy, run: CaseRun, nodes: readonly string[]): Lane[] {
+export function assignTimelineLanes(
+  policy: WorkerJobPolicy,
+  run: DrillCaseRun,
+  nodes: readonly string[],
+): WorkerTimelineLane[] {
   const own = run.stretches
     .filter((stretch) => stretch.policy === policy && stretch.to > run.from && stretch.from < run.to)
     .sort((a, b) => a.from - b.from);
   const instances = [...new Set(own.map(({ instance }) => instance))];
   return nodes.flatMap((node) => {
-    const rows: Lane["stretches"][number][][] = [[]];
+    const rows: WorkerTimelineLane["stretches"][number][][] = [[]];
     for (const instance of instances) {
       const times = own
         .filter((stretch) => stretch.node === node && stretch.instance === instance)
@@ -41,7 +52,7 @@ export function assignLanes(policy: Policy, run: CaseRun, nodes: readonly string
 }
 
 /** Returns the nodes on which a leased or plain worker ran or was in standby. */
-export function workerNodeNames({ stretches, phases }: CaseRun): string[] {
+export function workerNodeNames({ stretches, phases }: DrillCaseRun): string[] {
   return [...new Set([...stretches, ...phases].map(({ node }) => node))].sort();
 }
 
@@ -50,19 +61,22 @@ export function workerNodeNames({ stretches, phases }: CaseRun): string[] {
  * also ends when its worker stopped, which a killed or frozen wrapper does not log. A final standby phase lasts until
  * the run ends.
  */
-function phaseIntervalsOnNode(node: string, { phases, stretches, from, to }: CaseRun): Lane["phases"] {
+function phaseIntervalsOnNode(
+  node: string,
+  { phases, stretches, from, to }: DrillCaseRun,
+): WorkerTimelineLane["phases"] {
   const own = phases.filter((phase) => phase.node === node).sort((a, b) => a.at - b.at);
   // Phases logged before the run are not recorded, so assume that a worker running at the start holds the lease.
   const held = stretches.find(
     (stretch) =>
       stretch.policy === "lease" &&
       stretch.node === node &&
-      stretch.from <= from + FROZEN_AFTER_MS &&
+      stretch.from <= from + WORKER_FROZEN_AFTER_MS &&
       stretch.to > from,
   );
-  const known = own.some(({ phase, at }) => phase === "active" && at <= from + FROZEN_AFTER_MS);
+  const known = own.some(({ phase, at }) => phase === "active" && at <= from + WORKER_FROZEN_AFTER_MS);
   const first = own.find(({ phase }) => phase !== "standby")?.at ?? to;
-  const before: Lane["phases"] =
+  const before: WorkerTimelineLane["phases"] =
     held && !known
       ? [{ from, to: Math.min(held.to, first, to), phase: "active", reason: null, allocation: "from before the run" }]
       : [];
@@ -76,7 +90,7 @@ function phaseIntervalsOnNode(node: string, { phases, stretches, from, to }: Cas
     const end =
       phase.phase === "active"
         ? Math.min(next ?? to, stopped)
-        : (next ?? (phase.phase === "standby" ? to : phase.at + TICK_MS));
+        : (next ?? (phase.phase === "standby" ? to : phase.at + HEARTBEAT_TICK_MS));
     const shown = { from: Math.max(from, phase.at), to: Math.min(to, end) };
     return shown.to > shown.from
       ? [{ ...shown, phase: phase.phase, reason: phase.reason, allocation: phase.allocation }]

@@ -1,27 +1,27 @@
 /** Renders a drill's results as Markdown for the docs. */
 import { pluralize } from "../../command/format";
-import { POLICIES, TICK_MS, type Policy } from "../result";
-import type { DrillRecord } from "./json";
+import { WORKER_JOB_POLICIES, HEARTBEAT_TICK_MS, type WorkerJobPolicy } from "../result";
+import type { SummarizedDrillReport } from "./json";
 import { describeEarlierRuns, formatUtcTime, shortCommit, formatDurationMs } from "./format";
 
-const VERDICT_TEXTS: Readonly<Record<DrillRecord["verdict"], string>> = {
+const VERDICT_TEXTS: Readonly<Record<SummarizedDrillReport["verdict"], string>> = {
   held: "every expectation held",
   failed: "not every expectation held",
   incomplete: "every completed run passed, but some runs are missing",
 };
 
 /** Returns a summary paragraph, and a table with the worst figures of each case's repetitions. */
-export function drillSummary(record: DrillRecord): string {
+export function renderDrillSummary(record: SummarizedDrillReport): string {
   const { summary, notRun, brokeOff = [], earlier = [], machine, commit, createdAt, settings } = record;
   const runs = summary.reduce((sum, { measured }) => sum + measured, 0);
   return [
-    `${formatUtcTime(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, ${pluralize(settings.repetitions, "repetition")} per case: ${VERDICT_TEXTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} ${brokeOff.length === 1 ? "was" : "were"} aborted and repeated` : ""}. Each figure is the worst of its repetitions, accurate to one tick (${TICK_MS} ms) at either end; the worker is the lab's double.`,
+    `${formatUtcTime(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, ${pluralize(settings.repetitions, "repetition")} per case: ${VERDICT_TEXTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} ${brokeOff.length === 1 ? "was" : "were"} aborted and repeated` : ""}. Each figure is the worst of its repetitions, accurate to one tick (${HEARTBEAT_TICK_MS} ms) at either end; the worker is the lab's double.`,
     "",
     "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates | passed |",
     "|---|---|---|---|---|---|---|",
     ...summary.map(({ title, policies, duplicates, passed, runs: of, measured }) => {
       const times = (["overlapMs", "longestGapMs"] as const).flatMap((what) =>
-        POLICIES.map((policy: Policy) =>
+        WORKER_JOB_POLICIES.map((policy: WorkerJobPolicy) =>
           policies ? formatTimeCell(policies[policy][what].worst, what === "overlapMs") : "not measured",
         ),
       );

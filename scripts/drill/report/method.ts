@@ -1,10 +1,10 @@
 /** Renders the report's sections on method, test doubles, settings, and cases that were not run. */
-import { dataTable } from "../../deploy/preview/page/table";
+import { renderHtmlTable } from "../../deploy/preview/page/table";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { Size } from "../../../contracts/units";
 import { pluralize } from "../../command/format";
 import { countMissingRuns } from "../analysis-summary";
-import { FROZEN_AFTER_MS, TICK_MS, type DrillReport } from "../result";
+import { WORKER_FROZEN_AFTER_MS, HEARTBEAT_TICK_MS, type DrillReport } from "../result";
 import { describeEarlierRuns, formatUtcTime, POLICY_DESCRIPTIONS } from "./format";
 
 /** The simulated parts of the lab that the drill depends on, each with a description. */
@@ -26,24 +26,24 @@ const TEST_DOUBLES: readonly (readonly [string, string])[] = [
   ["the tailnet", "a container network; partitions are packet filters in the machine"],
 ];
 
-export function methodHtml(): Html {
-  return html`<p>Every worker writes a line each ${TICK_MS} ms with its own stamp of the kernel's monotonic clock, which all machines of the lab share and wall-clock changes do not affect. A worker ran from its first line to its last; one that wrote nothing for more than ${FROZEN_AFTER_MS} ms was frozen and did not run in between. Who ran when is not taken from Nomad or Consul; only the lease phases come from the holder's log.</p>
+export function renderMethodologySection(): Html {
+  return html`<p>Every worker writes a line each ${HEARTBEAT_TICK_MS} ms with its own stamp of the kernel's monotonic clock, which all machines of the lab share and wall-clock changes do not affect. A worker ran from its first line to its last; one that wrote nothing for more than ${WORKER_FROZEN_AFTER_MS} ms was frozen and did not run in between. Who ran when is not taken from Nomad or Consul; only the lease phases come from the holder's log.</p>
 <ul>
-<li>The resolution is one tick, ${TICK_MS} ms, on each side: a worker may have run for that long after its last line. The observed overlap is certain; “at most” adds the tick, and every pause of a worker's ticks below 5 s. The start of its program before its first line is not counted.</li>
+<li>The resolution is one tick, ${HEARTBEAT_TICK_MS} ms, on each side: a worker may have run for that long after its last line. The observed overlap is certain; “at most” adds the tick, and every pause of a worker's ticks below 5 s. The start of its program before its first line is not counted.</li>
 <li>A single line inside another worker's time counts as 1 ms, not as nothing.</li>
-<li>Gaps of one worker that are shorter than ${FROZEN_AFTER_MS} ms are not seen: a busy machine delays a line, too.</li>
+<li>Gaps of one worker that are shorter than ${WORKER_FROZEN_AFTER_MS} ms are not seen: a busy machine delays a line, too.</li>
 <li>The exchange counts a connection as heard until its worker's last message, not until the socket is closed.</li>
 <li>Both policies went through the same fault at the same time, on the same machines. The plain policy's worker connects and trades alike, but keeps nothing in the database: duplicate ingestion runs and rows are the lease's alone.</li>
 </ul>
 <dl class="names"><dt>lease</dt><dd>${POLICY_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${POLICY_DESCRIPTIONS.plain}</dd></dl>`;
 }
 
-export function testDoublesHtml(): Html {
+export function renderTestDoublesSection(): Html {
   return html`<p>Nomad, Consul, the lease, Docker, Postgres and the jobs are the real ones. These are substitutes:</p>
-${dataTable("doubles", ["part", "is"], TEST_DOUBLES)}`;
+${renderHtmlTable("doubles", ["part", "is"], TEST_DOUBLES)}`;
 }
 
-export function settingsHtml({ settings, machine, commit, createdAt, earlier = [] }: DrillReport): Html {
+export function renderSettingsSection({ settings, machine, commit, createdAt, earlier = [] }: DrillReport): Html {
   const facts: readonly (readonly [string, string])[] = [
     ["commit", commit],
     ["started", createdAt],
@@ -55,9 +55,9 @@ export function settingsHtml({ settings, machine, commit, createdAt, earlier = [
       `${machine.cores} cores, ${(machine.memoryBytes / Size.gibibytes(1).bytes).toFixed(1)} GiB, kernel ${machine.kernel}, Docker ${machine.engine}`,
     ],
   ];
-  return html`${dataTable("settings", ["run", "is"], facts)}
+  return html`${renderHtmlTable("settings", ["run", "is"], facts)}
 <h3 class="above-table">Settings that affect the results</h3>
-${dataTable(
+${renderHtmlTable(
   "settings",
   ["setting", "value"],
   Object.entries(settings.values).map(([name, value]) => [html`<code>${name}</code>`, value]),
@@ -65,7 +65,7 @@ ${dataTable(
 ${earlier.map((it) => html`<p>${describeEarlierRuns(it)}</p>`)}`;
 }
 
-export function notRunHtml(report: DrillReport): Html {
+export function renderSkippedRunsSection(report: DrillReport): Html {
   const missing = countMissingRuns(report);
   const left =
     missing > 0
@@ -74,7 +74,7 @@ export function notRunHtml(report: DrillReport): Html {
   const again = abortedRunsHtml(report);
   if (report.notRun.length === 0)
     return html`${left || html`<p>Every case was run, as often as requested.</p>`}${again}`;
-  return html`${left}${dataTable(
+  return html`${left}${renderHtmlTable(
     "not-run",
     ["case", "why"],
     report.notRun.map(({ title, why }) => [title, why]),
@@ -85,7 +85,7 @@ function abortedRunsHtml({ brokeOff = [] }: DrillReport): Html | string {
   if (brokeOff.length === 0) return "";
   return html`<h3 class="above-table">Repeated runs</h3>
 <p>In ${pluralize(brokeOff.length, "run")} the drill aborted, which is inconclusive; a later run replaces each.</p>
-${dataTable(
+${renderHtmlTable(
   "broke-off",
   ["case", "started", "why"],
   brokeOff.map(({ title, repetition, startedAt, error }) => [

@@ -4,13 +4,19 @@
  */
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { pluralize } from "../../command/format";
-import { countMissingRuns, drillVerdict, type CaseSummary, type WorstAndMedian } from "../analysis-summary";
-import { hasRunPassed, POLICIES, TICK_MS, type DrillReport, type Policy } from "../result";
+import { countMissingRuns, computeDrillVerdict, type CaseSummary, type WorstAndMedian } from "../analysis-summary";
+import {
+  hasRunPassed,
+  WORKER_JOB_POLICIES,
+  HEARTBEAT_TICK_MS,
+  type DrillReport,
+  type WorkerJobPolicy,
+} from "../result";
 import { POLICY_DESCRIPTIONS, formatDurationMs } from "./format";
 
 export function verdictTitle(report: DrillReport): string {
   const { runs, notRun } = report;
-  const verdict = drillVerdict(report);
+  const verdict = computeDrillVerdict(report);
   const broken = runs.filter(({ error }) => error !== null).length;
   const again = report.brokeOff?.length ? ` (${pluralize(report.brokeOff.length, "run")} aborted earlier)` : "";
   if (verdict === "held") return `Held: all expectations, in ${pluralize(runs.length, "run")}${again}`;
@@ -28,13 +34,13 @@ export function verdictTitle(report: DrillReport): string {
 
 /** Renders summary cards for the leased and the plain worker side by side. */
 export function policyComparisonHtml(report: DrillReport): Html {
-  return html`<div class="policies">${POLICIES.map((policy) => policyCard(policy, report))}</div>`;
+  return html`<div class="policies">${WORKER_JOB_POLICIES.map((policy) => policyCard(policy, report))}</div>`;
 }
 
 /** Maximum number of cases to name on a card. More are shown as a count. */
 const MAX_NAMED_CASES = 2;
 
-function policyCard(policy: Policy, { runs }: DrillReport): Html {
+function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
   const measured = runs.filter(({ error }) => error === null);
   if (measured.length === 0)
     return html`<div class="card ${policy}"><h2>${policy}</h2><p>${POLICY_DESCRIPTIONS[policy]}</p><p>Nothing was measured.</p></div>`;
@@ -63,9 +69,12 @@ const CASE_TABLE_COLUMNS = [
   "held",
 ] as const;
 
-export function caseTable(summaries: readonly CaseSummary[]): Html {
+export function renderCaseResultsTable(summaries: readonly CaseSummary[]): Html {
   const most = (of: "overlapMs" | "longestGapMs"): number =>
-    Math.max(1, ...summaries.flatMap(({ policies }) => POLICIES.map((policy) => policies?.[policy][of].worst ?? 0)));
+    Math.max(
+      1,
+      ...summaries.flatMap(({ policies }) => WORKER_JOB_POLICIES.map((policy) => policies?.[policy][of].worst ?? 0)),
+    );
   const scales = { overlapMs: most("overlapMs"), longestGapMs: most("longestGapMs") };
   const groups = [...new Set(summaries.map(({ group }) => group))];
   return html`<div class="table" role="region" aria-label="All cases" tabindex="0"><table class="cases">
@@ -77,7 +86,7 @@ ${groups.map(
 ${summaries.filter((summary) => summary.group === group).map((summary) => caseRow(summary, scales))}</tbody>`,
 )}
 </table></div>
-<p class="note">Worst of the repetitions; a bar compares with the longest in the table, and a striped bar is an overlap. “At most” counts ${TICK_MS} ms after each worker's last tick, in which it may still have run. A gap is measured from tick to tick.</p>`;
+<p class="note">Worst of the repetitions; a bar compares with the longest in the table, and a striped bar is an overlap. “At most” counts ${HEARTBEAT_TICK_MS} ms after each worker's last tick, in which it may still have run. A gap is measured from tick to tick.</p>`;
 }
 
 function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; readonly longestGapMs: number }): Html {
@@ -86,7 +95,7 @@ function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; rea
   const cell = (index: number, body: Html): Html =>
     html`<td data-label="${CASE_TABLE_COLUMNS[index]}"><div>${body}</div></td>`;
   const nothing = html`<span class="quiet">not measured</span>`;
-  const time = (policy: Policy, of: "overlapMs" | "longestGapMs"): Html =>
+  const time = (policy: WorkerJobPolicy, of: "overlapMs" | "longestGapMs"): Html =>
     policies
       ? measureHtml(
           policies[policy][of],
@@ -99,7 +108,7 @@ function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; rea
   return html`<tr><th scope="row"><a href="#case-${caseId}">${title}</a></th>
 ${cell(1, time("lease", "overlapMs"))}${cell(2, time("plain", "overlapMs"))}${cell(3, time("lease", "longestGapMs"))}${cell(4, time("plain", "longestGapMs"))}
 ${cell(5, measured === 0 ? nothing : html`<span class="${found > 0 ? "bad" : ""}">${found}</span><small>of ${pluralize(duplicates.ordersSent, "order")}${duplicates.plainOrders > 0 ? `; plain ${duplicates.plainOrders}` : ""}</small>`)}
-${cell(6, html`${passFailMark(held === runs)} ${held} of ${runs}${measured < runs ? html`<small>${pluralize(runs - measured, "run")} aborted</small>` : ""}`)}</tr>
+${cell(6, html`${renderPassFailMark(held === runs)} ${held} of ${runs}${measured < runs ? html`<small>${pluralize(runs - measured, "run")} aborted</small>` : ""}`)}</tr>
 `;
 }
 
@@ -117,7 +126,7 @@ function measureHtml(
 }
 
 /** Renders a pass or fail symbol with a text label, so that the result does not depend on colour. */
-export function passFailMark(held: boolean): Html {
+export function renderPassFailMark(held: boolean): Html {
   return held
     ? html`<span class="good" aria-label="held">✓</span>`
     : html`<span class="bad" aria-label="not held">✗</span>`;

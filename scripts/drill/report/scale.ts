@@ -4,7 +4,7 @@ import type { Interval } from "../analysis-intervals";
 /**
  * Minimum width of the drawing, in pixels. Labels keep their size, so those that do not overlap at this width never do.
  */
-export const MIN_WIDTH_PX = 500;
+export const MIN_TIMELINE_WIDTH_PX = 500;
 
 /** Candidate intervals between axis marks, in milliseconds. */
 const AXIS_STEPS_MS = [
@@ -38,7 +38,8 @@ export class TimeScale {
   /** Returns the axis marks at whole steps before and after zero, labelled in seconds. */
   marks(): { readonly at: number; readonly text: string }[] {
     const { from, to } = this.window;
-    const step = AXIS_STEPS_MS.find((ms) => (to - from) / ms <= MIN_WIDTH_PX / AXIS_LABEL_WIDTH_PX) ?? to - from;
+    const step =
+      AXIS_STEPS_MS.find((ms) => (to - from) / ms <= MIN_TIMELINE_WIDTH_PX / AXIS_LABEL_WIDTH_PX) ?? to - from;
     const marks: { at: number; text: string }[] = [];
     for (let at = this.zero + Math.ceil((from - this.zero) / step) * step; at <= to && step > 0; at += step) {
       const seconds = Math.round((at - this.zero) / 100) / 10;

@@ -16,7 +16,7 @@ export const SVG_PATTERNS = rawHtml(
   `<svg width="0" height="0" aria-hidden="true" class="patterns"><defs><pattern id="stripes" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect width="3" height="6" class="stripe"/></pattern></defs></svg>`,
 );
 
-export const STYLE = rawHtml(`
+export const DRILL_REPORT_CSS = rawHtml(`
 :root{${LIGHT_COLORS}}
 @media (prefers-color-scheme:dark){:root{${DARK_COLORS}}}
 h1.held{color:var(--good)}

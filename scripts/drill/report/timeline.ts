@@ -3,9 +3,9 @@ import { truncateToWidth } from "../../deploy/preview/topology/drawing";
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { firstDisruptionTime, findWorkerOverlaps, findWorkerGaps } from "../analysis";
 import { intervalLength, type Interval } from "../analysis-intervals";
-import { POLICIES, type CaseRun, type DrillEvent, type Policy } from "../result";
-import { LABEL_OFFSET_PX, placeDimensionLabels, placeEventLabels } from "./labels";
-import { assignLanes, workerNodeNames, type Lane } from "./lanes";
+import { WORKER_JOB_POLICIES, type DrillCaseRun, type DrillEvent, type WorkerJobPolicy } from "../result";
+import { LABEL_OFFSET_PX, placeDurationLabels, placeEventLabels } from "./labels";
+import { assignTimelineLanes, workerNodeNames, type WorkerTimelineLane } from "./lanes";
 import { formatPercent, TimeScale } from "./scale";
 import { formatDurationMs } from "./format";
 
@@ -23,9 +23,9 @@ const POLICY_WIDTH = 46;
 const MIN_NUMBERED_BAR_FRACTION = 0.035;
 
 interface PolicyBlock {
-  readonly policy: Policy;
+  readonly policy: WorkerJobPolicy;
   readonly top: number;
-  readonly lanes: readonly Lane[];
+  readonly lanes: readonly WorkerTimelineLane[];
   /** The y coordinate at which the lanes end and the markers for overlaps and gaps begin. */
   readonly bottom: number;
 }
@@ -34,15 +34,15 @@ interface PolicyBlock {
  * Renders the timeline of one run.
  * @param id element id prefix, unique on the page
  */
-export function timelineHtml(run: CaseRun, id: string): Html {
+export function timelineHtml(run: DrillCaseRun, id: string): Html {
   const scale = new TimeScale(run, firstDisruptionTime(run));
   const nodes = workerNodeNames(run);
   const events = run.events.toSorted((a, b) => a.at - b.at);
   const labels = placeEventLabels(events.map(({ at, what }) => ({ share: scale.toFraction(at), text: what })));
   const rows = 1 + Math.max(-1, ...labels.map(({ row }) => row));
   let y = rows * LABEL_ROW_HEIGHT + 6;
-  const blocks = POLICIES.map((policy): PolicyBlock => {
-    const lanes = assignLanes(policy, run, nodes);
+  const blocks = WORKER_JOB_POLICIES.map((policy): PolicyBlock => {
+    const lanes = assignTimelineLanes(policy, run, nodes);
     const block = { policy, top: y, lanes, bottom: y + lanes.length * LANE_HEIGHT };
     y = block.bottom + DIMENSION_ROW_HEIGHT + POLICY_BLOCK_GAP;
     return block;
@@ -61,14 +61,14 @@ ${events.map((event, index) => eventText(event, scale.x(event.at), (rows - label
 }
 
 /** Returns the timeline's text alternative for screen readers. */
-function timelineAltText(run: CaseRun): string {
-  return POLICIES.map((policy) => {
+function timelineAltText(run: DrillCaseRun): string {
+  return WORKER_JOB_POLICIES.map((policy) => {
     const { overlapMs, longestGapMs, starts } = run.measures[policy];
     return `${policy}: overlap ${formatDurationMs(overlapMs)}, longest gap ${formatDurationMs(longestGapMs)}, ${starts} started`;
   }).join("; ");
 }
 
-function laneNamesSvg({ policy, top, lanes, bottom }: PolicyBlock, { measures }: CaseRun): Html {
+function laneNamesSvg({ policy, top, lanes, bottom }: PolicyBlock, { measures }: DrillCaseRun): Html {
   const { overlapMs } = measures[policy];
   return html`<text class="policy" x="0" y="${top + 15}">${policy}</text>${lanes.map(({ node }, index) => {
     const { text, whole } = truncateToWidth(
@@ -84,7 +84,7 @@ function laneNamesSvg({ policy, top, lanes, bottom }: PolicyBlock, { measures }:
  * Shades the time from the first fault until the last one was reverted. A momentary fault is never reverted, and is not
  * shaded.
  */
-function faultSvg({ events }: CaseRun, scale: TimeScale, top: number, bottom: number): Html {
+function faultSvg({ events }: DrillCaseRun, scale: TimeScale, top: number, bottom: number): Html {
   const of = (wanted: DrillEvent["kind"]): number[] => events.filter(({ kind }) => kind === wanted).map(({ at }) => at);
   const [from, until] = [Math.min(...of("fault")), Math.max(...of("heal"))];
   if (!(until > from) || from === Infinity) return rawHtml("");
@@ -101,7 +101,7 @@ function axisSvg(scale: TimeScale, top: number, bottom: number): Html {
     })}</g>`;
 }
 
-function blockSvg(block: PolicyBlock, run: CaseRun, scale: TimeScale): Html {
+function blockSvg(block: PolicyBlock, run: DrillCaseRun, scale: TimeScale): Html {
   const { policy, top, lanes, bottom } = block;
   const overlaps = findWorkerOverlaps(policy, run);
   return html`<g class="${policy}">${lanes.map((lane, index) => laneSvg(lane, policy, top + index * LANE_HEIGHT, run, scale))}${overlaps.map(
@@ -111,17 +111,23 @@ function blockSvg(block: PolicyBlock, run: CaseRun, scale: TimeScale): Html {
 `;
 }
 
-function laneSvg({ stretches, phases }: Lane, policy: Policy, top: number, run: CaseRun, scale: TimeScale): Html {
+function laneSvg(
+  { stretches, phases }: WorkerTimelineLane,
+  policy: WorkerJobPolicy,
+  top: number,
+  run: DrillCaseRun,
+  scale: TimeScale,
+): Html {
   const phaseTop = top + 2 + BAR_HEIGHT + 1;
   return html`<line class="lane" x1="0" x2="100%" y1="${top + 2 + BAR_HEIGHT}" y2="${top + 2 + BAR_HEIGHT}"/>${stretches.map(({ instance, from, to, ordinal }) => html`<rect class="ran${ordinal % 2 ? "" : " even"}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${top + 2}" height="${BAR_HEIGHT}"><title>${policy} ${ordinal}, ${instance}: ${spanText(Math.max(from, run.from), Math.min(to, run.to), scale)}</title></rect>`)}${phases.map(({ from, to, phase, reason, allocation }) => html`<rect class="phase ${phaseClass(phase)}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${phaseTop}" height="${PHASE_BAR_HEIGHT}"><title>${phase}, allocation ${allocation}: ${spanText(from, to, scale)}${reason ? `; ${reason}` : ""}</title></rect>`)}`;
 }
 
 /** Renders the worker's number on each timeline bar that has room for it, clear of any overlap stripes. */
 function ordinalsSvg(
-  { stretches }: Lane,
+  { stretches }: WorkerTimelineLane,
   top: number,
   overlaps: readonly Interval[],
-  run: CaseRun,
+  run: DrillCaseRun,
   scale: TimeScale,
 ): Html {
   return html`${stretches.map(({ from, to, ordinal }) => {
@@ -146,7 +152,7 @@ function spanText(from: number, to: number, { zero }: TimeScale): string {
  * Renders duration markers for overlaps and gaps. Overlaps get label space first, then gaps, each longest first.
  * A label without room appears only in its line's tooltip.
  */
-function dimensionsSvg(policy: Policy, run: CaseRun, scale: TimeScale, top: number, y: number): Html {
+function dimensionsSvg(policy: WorkerJobPolicy, run: DrillCaseRun, scale: TimeScale, top: number, y: number): Html {
   const byLength = (intervals: readonly Interval[]): Interval[] =>
     intervals.toSorted((a, b) => intervalLength(b) - intervalLength(a));
   const all = [
@@ -161,7 +167,7 @@ function dimensionsSvg(policy: Policy, run: CaseRun, scale: TimeScale, top: numb
       text: `none ${formatDurationMs(intervalLength(interval))}`,
     })),
   ];
-  const texts = placeDimensionLabels(
+  const texts = placeDurationLabels(
     all.map(({ from, to, text }) => ({ from: scale.toFraction(from), to: scale.toFraction(to), text })),
   );
   return html`${all.map(({ from, to, kind, text }, index) => {

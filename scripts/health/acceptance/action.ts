@@ -1,6 +1,6 @@
 /** The wrapper shared by all acceptance commands: it saves and prints the report, and sets the exit status. */
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT } from "../../command/exit-codes";
 import { EXIT_CODES } from "../doctor/report";
@@ -18,7 +18,7 @@ export type AcceptanceFindings = Pick<AcceptanceResult, "checks"> &
 /** Returns a factory that turns a command's name and check function into its Commander action. */
 export function createAcceptanceActionFactory(environment: () => Environment, io: AcceptanceDependencies = {}) {
   const { save = writeAcceptanceReport } = io;
-  const run = createActionFactory(environment, io, { interrupt: {} });
+  const run = createCommandActionFactory(environment, io, { interrupt: {} });
   return <Flags>(name: string, work: (task: CommandContext, flags: Flags) => Promise<AcceptanceFindings>) =>
     run(async (task, flags: Flags) => {
       const { env, now, printResult, signal } = task;

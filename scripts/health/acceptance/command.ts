@@ -8,9 +8,9 @@ import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
-import { SIDES, type Side } from "../../systems/sides";
+import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import type { Connection } from "../../systems/connection";
-import { sectionsOptions, smokeOptions } from "./options";
+import { resolveSectionCheckOptions, resolveSmokeOptions } from "./options";
 import { createAcceptanceActionFactory, type AcceptanceDependencies } from "./action";
 import { runAcceptanceChecks, type AcceptanceCheck } from "./result";
 import {
@@ -18,7 +18,7 @@ import {
   compareWithBaseline,
   measureWorkloads,
   DEFAULT_LOAD_SHAPE,
-  type Baseline,
+  type LatencyBaseline,
   type Workload,
 } from "./perf";
 import { sectionChecks, type ExpectedSectionState } from "./sections";
@@ -27,19 +27,19 @@ import { perfWorkloads } from "./workloads";
 
 export interface AcceptanceCommandDependencies extends AcceptanceDependencies {
   /** Builds the checks of `gvfx smoke`. @default checks against the real environment */
-  readonly smoke?: (connection: Connection, side: Side, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
+  readonly smoke?: (connection: Connection, side: CutoverSide, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
   /** Builds the checks of `gvfx sections`. @default checks against the real environment */
   readonly sections?: (connection: Connection, expected: ExpectedSectionState) => Promise<AcceptanceCheck[]>;
   /** Builds the workloads of `gvfx perf`. @default perfWorkloads */
-  readonly workloads?: (connection: Connection, side: Side) => Promise<Workload[]>;
+  readonly workloads?: (connection: Connection, side: CutoverSide) => Promise<Workload[]>;
   /** Returns the path of the performance baseline. @default .gvfx/<environment>/perf-baseline.json */
   readonly baseline?: (env: Environment) => string;
 }
 
 export function acceptanceCommands(environment: () => Environment, io: AcceptanceCommandDependencies = {}): Command[] {
   const {
-    smoke = async (connection, side, signal) => smokeChecks(await smokeOptions(connection, side, signal)),
-    sections = async (connection, expected) => sectionChecks(await sectionsOptions(connection, expected)),
+    smoke = async (connection, side, signal) => smokeChecks(await resolveSmokeOptions(connection, side, signal)),
+    sections = async (connection, expected) => sectionChecks(await resolveSectionCheckOptions(connection, expected)),
   } = io;
   const { workloads = perfWorkloads, baseline: baselineFile = (env) => join(".gvfx", env.name, "perf-baseline.json") } =
     io;
@@ -52,13 +52,13 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
           "--side <side>",
           "side to check; nomad is reached through the gateways, even while users go to legacy",
         )
-          .choices(SIDES)
+          .choices(CUTOVER_SIDES)
           .default("nomad"),
       )
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
-        perform("smoke", async ({ connection, signal }, { side }: { readonly side: Side }) => ({
+        perform("smoke", async ({ connection, signal }, { side }: { readonly side: CutoverSide }) => ({
           checks: await runAcceptanceChecks(await smoke(connection, side, signal), signal),
         })),
       ),
@@ -74,12 +74,12 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
       ),
     new Command("perf")
       .description("measure a side's latency against a recorded baseline, such as legacy's")
-      .addOption(new Option("--side <side>", "side to measure").choices(SIDES).default("nomad"))
+      .addOption(new Option("--side <side>", "side to measure").choices(CUTOVER_SIDES).default("nomad"))
       .option("--record", "save the result as the baseline", false)
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
-        perform("perf", async (task, { side, record }: { readonly side: Side; readonly record: boolean }) => {
+        perform("perf", async (task, { side, record }: { readonly side: CutoverSide; readonly record: boolean }) => {
           const { env, connection, say, signal, now } = task;
           const file = baselineFile(env);
           const known = record ? undefined : readBaseline(file);
@@ -89,7 +89,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
             signal,
             say,
           });
-          const own: Baseline = {
+          const own: LatencyBaseline = {
             version: 1,
             environment: env.name,
             side,
@@ -118,7 +118,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
  * Reads the performance baseline, or returns undefined if the file does not exist.
  * @throws Error if the file is invalid, because a comparison with it would prove nothing
  */
-function readBaseline(file: string): Baseline | undefined {
+function readBaseline(file: string): LatencyBaseline | undefined {
   if (!existsSync(file)) return undefined;
   const read = baselineSchema.safeParse(parseJson(readFileSync(file, "utf8")));
   if (!read.success)

@@ -7,15 +7,15 @@ import { JOBS } from "../../../contracts/services";
 import { kvPaths } from "../../../contracts/kv";
 import { allPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { apiAddresses, readApiToken, backfillAccess } from "../../data/backfill/backfill-access";
+import { apiAddresses, readApiToken, createBackfillAccess } from "../../data/backfill/backfill-access";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
 import { openIfCredentialsSet, type Connection } from "../../systems/connection";
-import { commandHints } from "../../systems/connect";
-import { resolveSideUrls, type Side } from "../../systems/sides";
+import { createCommandHints } from "../../systems/connect";
+import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
 import { assessLease } from "../../worker/assess";
-import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
-import type { ExpectedSectionState, SectionsOptions } from "./sections";
+import type { ExpectedSectionState, SectionCheckOptions } from "./sections";
 import type { SmokeOptions } from "./smoke";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
@@ -29,20 +29,24 @@ const NEW_ROW_WAIT = Duration.seconds(15);
  * Builds the options of the smoke checks for a side.
  * @throws Error when the lab is not running, or a credential is missing
  */
-export async function smokeOptions(connection: Connection, side: Side, signal?: AbortSignal): Promise<SmokeOptions> {
+export async function resolveSmokeOptions(
+  connection: Connection,
+  side: CutoverSide,
+  signal?: AbortSignal,
+): Promise<SmokeOptions> {
   const { env } = connection;
   const [convex, token] = await Promise.all([resolveConvexSide(connection, side), readApiToken(connection, side)]);
-  const { data } = backfillAccess(connection, convex, signal);
+  const { data } = createBackfillAccess(connection, convex, signal);
   const lease = async () =>
     assessLease(
-      await readLease(leaseAccess(connection).sources, () => findWorkersWithoutLease(connection)),
+      await readLease(createWorkerLeaseClients(connection).sources, () => findWorkersWithoutLease(connection)),
       leaseCommandHints(env),
     );
   return {
     side,
     apis: apiAddresses(connection, side),
     frontends: frontendAddresses(connection, side),
-    rlServices: rlAddresses(connection, side),
+    rlServices: rlServiceAddresses(connection, side),
     token,
     pairs: env.markets.bingxOverride ?? allPairs(env.markets),
     data,
@@ -57,7 +61,7 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
         verdict === "held" || (verdict === "unleased" && (await resolveConvexSide(connection, "legacy")) === convex)
       );
     },
-    ...(openIfCredentialsSet(() => leaseAccess(connection)) && {
+    ...(openIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
       twoWorkers: async () => {
         const { verdict, runs } = await lease();
         return verdict === "two" ? runs : undefined;
@@ -65,9 +69,9 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
     }),
     ...(env.egress &&
       side === "nomad" &&
-      openIfCredentialsSet(() => leaseAccess(connection)) && {
+      openIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
         publicAddress: async () => {
-          const { workers } = await readLease(leaseAccess(connection).sources);
+          const { workers } = await readLease(createWorkerLeaseClients(connection).sources);
           if ("problem" in workers) throw new Error(workers.problem);
           const runs = workers.flatMap((worker) => ("state" in worker ? [worker.state] : []));
           return runs.find(({ childPid }) => childPid !== null)?.publicAddress;
@@ -77,8 +81,8 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
       await pause(time.milliseconds, undefined, { signal: ended });
     },
     commands: {
-      why: commandHints(env).status,
-      log: side === "nomad" ? commandHints(env).log(JOBS.worker) : "on the legacy host",
+      why: createCommandHints(env).status,
+      log: side === "nomad" ? createCommandHints(env).log(JOBS.worker) : "on the legacy host",
       lease: leaseCommandHints(env).status,
     },
   };
@@ -88,7 +92,7 @@ export async function smokeOptions(connection: Connection, side: Side, signal?: 
  * Returns which deployment's Convex (legacy's or Nomad's) the given side writes to. Legacy uses Nomad's once Consul
  * records a successful data move, and is assumed to use its own if that record cannot be read.
  */
-async function resolveConvexSide(connection: Connection, side: Side): Promise<Side> {
+async function resolveConvexSide(connection: Connection, side: CutoverSide): Promise<CutoverSide> {
   if (side === "nomad") return side;
   const moved = async (): Promise<boolean> => {
     const { addresses, token, transport } = connection.consul();
@@ -102,10 +106,10 @@ async function resolveConvexSide(connection: Connection, side: Side): Promise<Si
  * Builds the options of the section checks.
  * @throws Error when the lab is not running, or a credential is missing
  */
-export async function sectionsOptions(
+export async function resolveSectionCheckOptions(
   connection: Connection,
   expected: ExpectedSectionState,
-): Promise<SectionsOptions> {
+): Promise<SectionCheckOptions> {
   return {
     expected,
     frontends: frontendAddresses(connection, "nomad"),
@@ -121,9 +125,9 @@ export async function sectionsOptions(
  * Returns a side's frontend URLs: for Nomad, one per app node's gateway.
  * @throws Error when a lab publishes none
  */
-export function frontendAddresses(connection: Connection, side: Side): string[] {
+export function frontendAddresses(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;
-  return resolveSideUrls(connection, side, {
+  return resolveCutoverSideUrls(connection, side, {
     what: "the frontend",
     nomad: env.ports.frontend,
     legacy: env.legacy.ports.frontend,
@@ -131,9 +135,9 @@ export function frontendAddresses(connection: Connection, side: Side): string[] 
 }
 
 /** Returns a side's RL service URLs: for Nomad, one per app node's gateway. */
-export function rlAddresses(connection: Connection, side: Side): string[] {
+export function rlServiceAddresses(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;
-  return resolveSideUrls(connection, side, {
+  return resolveCutoverSideUrls(connection, side, {
     what: "the RL service",
     nomad: env.ports.rlService,
     legacy: env.legacy.ports.rlService,

@@ -8,7 +8,7 @@ const REBUILD_FRONTEND_FIX = "the frontend's image has another catalog: build it
 const PAIR_LIST_CALL = /([\w$]+)\(\s*["'`]([A-Za-z0-9,-]*USD[A-Za-z0-9,-]*)["'`]\s*,/g;
 
 /** Returns the URLs of a page's same-origin scripts, except `nomodule` ones. */
-export function findScripts(html: string, pageUrl: string): string[] {
+export function findPageScriptUrls(html: string, pageUrl: string): string[] {
   const urls = [...html.matchAll(/<script\b[^>]*\ssrc="([^"]+)"[^>]*>/gi)]
     .filter(([tag]) => !/\snomodule/i.test(tag))
     .map(([, source]) => new URL(source.replaceAll("&amp;", "&"), pageUrl))
@@ -31,7 +31,7 @@ function findCatalogs(script: string): MarketCatalog[] {
 }
 
 /** Checks that a frontend page offers exactly the trading pairs of its section (Gold or Crypto), in order. */
-export function checkPageCatalog(
+export function checkPageTradingPairs(
   html: string,
   scripts: readonly string[],
   section: Section,

@@ -48,7 +48,7 @@ export const baselineSchema = z.object({
   shape: z.object({ concurrency: z.number(), iterations: z.number() }),
   workloads: z.array(workloadResultSchema),
 });
-export type Baseline = z.output<typeof baselineSchema>;
+export type LatencyBaseline = z.output<typeof baselineSchema>;
 
 /** Measures the workloads one at a time, so that they do not affect each other. */
 export async function measureWorkloads(
@@ -98,7 +98,7 @@ export async function measureWorkloads(
 export function compareWithBaseline(
   workloads: readonly Workload[],
   measured: readonly WorkloadResult[],
-  baseline: Baseline | undefined,
+  baseline: LatencyBaseline | undefined,
   atMostRatio: number,
   record: string,
 ): AcceptanceFindings {

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import type { Verdict } from "../../command/outcome";
 import { renderHtmlDocument } from "../../deploy/preview/page/document";
 import { html, type Html } from "../../deploy/preview/page/html";
-import { STYLE as BASE } from "../../deploy/preview/page/style";
-import { dataTable } from "../../deploy/preview/page/table";
+import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";
+import { renderHtmlTable } from "../../deploy/preview/page/table";
 import { pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
 import type { AcceptanceResult, Measurement, TimelineLane } from "./result";
@@ -53,7 +53,7 @@ export function writeAcceptanceReport(
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   writeFileSync(join(folder, "result.json"), `${JSON.stringify(result, null, 2)}\n`);
   const page = join(folder, "report.html");
-  writeFileSync(page, acceptancePage(result));
+  writeFileSync(page, renderAcceptanceReportPage(result));
   return page;
 }
 
@@ -68,7 +68,7 @@ const COLOURS: Readonly<Record<TimelineLane["stretches"][number]["kind"], string
   fault: "#8a6d00",
 };
 
-export function acceptancePage(result: AcceptanceResult): string {
+export function renderAcceptanceReportPage(result: AcceptanceResult): string {
   const { name, environment, createdAt, verdict, checks, figures, lanes } = result;
   return renderHtmlDocument({
     title: `${VERDICT_HEADINGS[verdict]}: gvfx ${name}`,
@@ -82,7 +82,7 @@ export function acceptancePage(result: AcceptanceResult): string {
       {
         id: "checks",
         title: "Checks",
-        body: dataTable(
+        body: renderHtmlTable(
           "checks",
           ["check", "verdict", "result", "fix"],
           checks.map(({ title, outcome }) => [
@@ -98,7 +98,7 @@ export function acceptancePage(result: AcceptanceResult): string {
             {
               id: "figures",
               title: "Figures",
-              body: dataTable(
+              body: renderHtmlTable(
                 "figures",
                 ["figure", "value", "at most"],
                 figures.map(({ title, value, unit, atMost }) => [
@@ -143,7 +143,7 @@ ${stretches.map(
 `,
 )}`,
 )}</svg>
-${dataTable(
+${renderHtmlTable(
   "stretches",
   ["what", "from", "to", "which"],
   lanes.flatMap(({ label, stretches }) =>

@@ -7,7 +7,7 @@ import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from 
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
-import { checkPageCatalog, findScripts } from "./page-catalog";
+import { checkPageTradingPairs, findPageScriptUrls } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
 import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
 
@@ -15,7 +15,7 @@ export type ExpectedSectionState = "open" | "closed";
 
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
-export interface SectionsOptions {
+export interface SectionCheckOptions {
   readonly expected: ExpectedSectionState;
   /** Base URLs of the frontend, one per gateway. Each is checked. */
   readonly frontends: readonly string[];
@@ -36,7 +36,7 @@ const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), sectio
 
 const candlesSchema = z.object({ data: z.array(z.object({ open_time: z.string(), close: z.coerce.number() })) });
 
-export function sectionChecks(options: SectionsOptions): AcceptanceCheck[] {
+export function sectionChecks(options: SectionCheckOptions): AcceptanceCheck[] {
   const { expected, frontends, apis, token, catalog } = options;
   return SECTIONS.flatMap((section): AcceptanceCheck[] => [
     {
@@ -70,7 +70,7 @@ export function sectionChecks(options: SectionsOptions): AcceptanceCheck[] {
  */
 function candlesCheck(
   section: Section,
-  { frontends, catalog, ingested, interval = "1m" }: SectionsOptions,
+  { frontends, catalog, ingested, interval = "1m" }: SectionCheckOptions,
 ): AcceptanceCheck {
   const load = async (
     url: string,
@@ -144,7 +144,7 @@ async function checkEveryUrl(
 async function checkSectionRoute(
   url: string,
   section: Section,
-  { expected, catalog }: SectionsOptions,
+  { expected, catalog }: SectionCheckOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { status, headers, text } = await requestNomadSide(url, undefined, signal);
@@ -169,7 +169,7 @@ async function checkSectionRoute(
     );
   if (status !== 200 || !/text\/html/.test(headers["content-type"] ?? ""))
     return fail(`/${section} answered ${status}, without a page`, "see the log of the frontend");
-  const sources = findScripts(text, url);
+  const sources = findPageScriptUrls(text, url);
   const scripts = await Promise.all(sources.map((source) => requestNomadSide(source, undefined, signal)));
   const broken = scripts.findIndex((script) => script.status !== 200);
   if (broken >= 0)
@@ -177,7 +177,7 @@ async function checkSectionRoute(
       `/${section} cannot render: its script ${new URL(sources[broken]).pathname} answered ${scripts[broken].status}`,
       "check that all replicas of the frontend run the same image: gvfx why gvfx-frontend",
     );
-  return checkPageCatalog(
+  return checkPageTradingPairs(
     text,
     scripts.map((script) => script.text),
     section,

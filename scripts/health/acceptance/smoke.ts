@@ -11,7 +11,7 @@ import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import type { MarketData } from "../../data/backfill/market-data";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 import type { WorkerState } from "../../worker/sources";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 import { formatTruncatedList, type AcceptanceCheck } from "./result";
 import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
 
@@ -19,7 +19,7 @@ import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 export interface SmokeOptions {
-  readonly side: Side;
+  readonly side: CutoverSide;
   /** Base URLs of the API. Each is checked. */
   readonly apis: readonly string[];
   /** Base addresses of the frontend. */
@@ -241,7 +241,7 @@ const rowCountFormatter =
  * overrides the gateway's traffic switch, and a response header names the side. Legacy is requested directly.
  */
 async function requestSide(
-  side: Side,
+  side: CutoverSide,
   url: string,
   token: string | undefined,
   signal: AbortSignal,

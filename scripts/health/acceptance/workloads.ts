@@ -2,7 +2,7 @@
 import { Duration } from "../../../contracts/units";
 import type { Connection } from "../../systems/connection";
 import { apiAddresses, readApiToken } from "../../data/backfill/backfill-access";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 import { frontendAddresses } from "./options";
 import type { Workload } from "./perf";
 import { requestApp } from "../../systems/app/request";
@@ -14,7 +14,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
  * address, the first.
  * @throws Error when the lab is not running, or a credential is missing
  */
-export async function perfWorkloads(connection: Connection, side: Side): Promise<Workload[]> {
+export async function perfWorkloads(connection: Connection, side: CutoverSide): Promise<Workload[]> {
   const { env } = connection;
   const token = await readApiToken(connection, side);
   const [[api], [frontend]] = [apiAddresses(connection, side), frontendAddresses(connection, side)];

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { GUARDIAN_PORT, JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
@@ -40,7 +40,7 @@ const TEST_ALERT_SCRIPT = `console.log(await (await fetch("http://127.0.0.1:${GU
 export function alertsCommand(environment: () => Environment, io: AlertsDependencies = {}): Command {
   const { nomad = (connection) => new NomadClient(connection.nomad("reader")), script = runScript } = io;
   const alerts = new Command("alerts").description("check that alerts reach you");
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   alerts
     .command("test")
     .description("have the guardian send a critical test alert and a heartbeat")

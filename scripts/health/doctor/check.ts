@@ -14,13 +14,13 @@ export interface Check {
 }
 
 /** A passing check outcome with a warning. It changes neither the overall verdict nor the exit status. */
-export type Warning = Extract<Outcome, { verdict: "pass" }> & { readonly warning: true; readonly mend: string };
+export type WarningOutcome = Extract<Outcome, { verdict: "pass" }> & { readonly warning: true; readonly mend: string };
 
-export function warn(detail: string, mend: string): Warning {
+export function passWithWarning(detail: string, mend: string): WarningOutcome {
   return { verdict: "pass", warning: true, detail, mend };
 }
 
-export function isWarning(outcome: Outcome): outcome is Warning {
+export function isWarning(outcome: Outcome): outcome is WarningOutcome {
   return "warning" in outcome;
 }
 

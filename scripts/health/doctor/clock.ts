@@ -8,7 +8,7 @@ import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
  * @param limit largest acceptable offset
  * @param consequence describes the effect of a larger offset, for the message
  */
-export function clockOutcome(
+export function checkClockOffset(
   offset: ClockOffset | undefined,
   limit: Duration,
   consequence: string,

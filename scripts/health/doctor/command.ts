@@ -6,7 +6,7 @@ import { Duration } from "../../../contracts/units";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
 import { environmentFilePath, loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
 import { overallVerdict } from "../acceptance/result";
@@ -23,11 +23,11 @@ import { registryChecks } from "./checks/registry";
 import { tailnetChecks } from "./checks/tailnet";
 import { vaultChecks } from "./checks/vault";
 import { vultrChecks } from "./checks/vultr";
-import { API_ADDRESSES, createContext, type ApiAddresses } from "./context";
+import { API_ADDRESSES, createDoctorContext, type ApiAddresses } from "./context";
 import { listSecretValues, withoutCredentials } from "../../systems/credentials";
 import { listSkippedChecks } from "./not-checked";
-import { NO_PROGRESS, terminalProgress } from "./progress";
-import { EXIT_CODES, jsonReport, redactSecrets, textReport } from "./report";
+import { NO_PROGRESS, startTerminalProgress } from "./progress";
+import { EXIT_CODES, formatJsonReport, redactSecrets, formatTextReport } from "./report";
 import { createTimeoutSignal, runChecks } from "./runner";
 
 /**
@@ -100,43 +100,45 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
     .option("--json", "print the results as JSON", false)
     .addHelpText("after", HELP)
     .action(
-      createActionFactory(environment, io, { interrupt: {} })(async ({ connection, variables, json, signal }) => {
-        const { env } = connection;
-        const credentials = connection.credentials();
-        const left = toFillIn(env);
-        const nowhere = hasClusterPlaceholders(left);
-        const bucket = nowhere ? undefined : await planBucketCheck(connection);
-        const checks = bucket
-          ? [...allChecks(env, { forDeploy: true }), ...bucket.checks]
-          : placeholderChecks(env, left);
-        const run = createTimeoutSignal(limit, signal);
-        try {
-          const progress = terminal && !json ? await terminalProgress(checks) : NO_PROGRESS;
-          const seen = await runChecks(
-            checks,
-            createContext(env, credentials, {
-              signal: run.signal,
-              apis,
-              sshVariables: withoutCredentials(variables),
-              identityFile: nowhere ? undefined : connection.identityFile(),
-              reach: connection.translateAddress,
-            }),
-            { signal: run.signal, onResult: progress.onResult },
-          );
-          await progress.done();
-          const results = seen.map((result) => redactSecrets(result, listSecretValues(credentials)));
-          write(
-            (json ? jsonReport : textReport)(
-              env.name,
-              results,
-              bucket ? [...listSkippedChecks(env), ...bucket.skipped] : [],
-            ),
-          );
-          return signal.aborted ? EXIT.interrupted : EXIT_CODES[overallVerdict(results)];
-        } finally {
-          run.release();
-        }
-      }),
+      createCommandActionFactory(environment, io, { interrupt: {} })(
+        async ({ connection, variables, json, signal }) => {
+          const { env } = connection;
+          const credentials = connection.credentials();
+          const left = toFillIn(env);
+          const nowhere = hasClusterPlaceholders(left);
+          const bucket = nowhere ? undefined : await planBucketCheck(connection);
+          const checks = bucket
+            ? [...allChecks(env, { forDeploy: true }), ...bucket.checks]
+            : placeholderChecks(env, left);
+          const run = createTimeoutSignal(limit, signal);
+          try {
+            const progress = terminal && !json ? await startTerminalProgress(checks) : NO_PROGRESS;
+            const seen = await runChecks(
+              checks,
+              createDoctorContext(env, credentials, {
+                signal: run.signal,
+                apis,
+                sshVariables: withoutCredentials(variables),
+                identityFile: nowhere ? undefined : connection.identityFile(),
+                reach: connection.translateAddress,
+              }),
+              { signal: run.signal, onResult: progress.onResult },
+            );
+            await progress.done();
+            const results = seen.map((result) => redactSecrets(result, listSecretValues(credentials)));
+            write(
+              (json ? formatJsonReport : formatTextReport)(
+                env.name,
+                results,
+                bucket ? [...listSkippedChecks(env), ...bucket.skipped] : [],
+              ),
+            );
+            return signal.aborted ? EXIT.interrupted : EXIT_CODES[overallVerdict(results)];
+          } finally {
+            run.release();
+          }
+        },
+      ),
     );
 }
 

@@ -2,17 +2,17 @@
 import type { Credentials } from "../../systems/credentials";
 import { ConsulClient } from "../../systems/consul/client";
 import { readDockerLogin } from "../../systems/docker-config";
-import { RegistryClient, registryName, type RegistryCredentials } from "../../systems/registry";
+import { RegistryClient, canonicalRegistryName, type RegistryCredentials } from "../../systems/registry";
 import { openRegistry } from "../../systems/registry-access";
 import { runScript, type SshTarget } from "../../systems/ssh";
 import { TAILSCALE_API, TailscaleClient, type TailnetDevice } from "../../systems/tailscale";
 import { VaultClient } from "../../systems/vault";
 import { VULTR_API, VultrClient } from "../../systems/vultr";
 import type { Environment } from "../../../environments/schema";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import { readConsulAgent, type ConsulAgent } from "./existing-consul/agent";
 import type { NodeFacts } from "./probe/facts";
-import { probePlan, type ProbedNode } from "./probe/plan";
+import { buildProbePlan, type ProbedNode } from "./probe/plan";
 import { probeNode } from "./probe/probe";
 
 /** URLs of the Tailscale and Vultr APIs. Tests override them. */
@@ -42,10 +42,10 @@ export interface DoctorContext {
   consulAgent(node: ProbedNode): Promise<ConsulAgent>;
   sshTarget(node: ProbedNode): SshTarget;
   /** Options for the child processes that checks start. */
-  readonly programOptions: { readonly signal: AbortSignal; readonly variables?: Variables };
+  readonly programOptions: { readonly signal: AbortSignal; readonly variables?: ProcessEnvVariables };
 }
 
-export interface ContextOptions {
+export interface DoctorContextOptions {
   /** Aborts every request and SSH session. */
   readonly signal: AbortSignal;
   /** URLs of the external APIs. @default the public ones */
@@ -58,17 +58,17 @@ export interface ContextOptions {
   readonly reach?: (address: string) => string;
 }
 
-export function createContext(
+export function createDoctorContext(
   env: Environment,
   credentials: Credentials,
-  { signal, apis = API_ADDRESSES, sshVariables, identityFile, reach = (address) => address }: ContextOptions,
+  { signal, apis = API_ADDRESSES, sshVariables, identityFile, reach = (address) => address }: DoctorContextOptions,
 ): DoctorContext {
   const programOptions = { signal, ...(sshVariables ? { variables: sshVariables } : {}) };
   const sshTarget = (node: ProbedNode): SshTarget => ({
     ...node,
     ...(identityFile === undefined ? {} : { identityFile }),
   });
-  const facts = oncePerNode((node) => probeNode(sshTarget(node), probePlan(env, node), programOptions));
+  const facts = oncePerNode((node) => probeNode(sshTarget(node), buildProbePlan(env, node), programOptions));
   let login: Promise<RegistryCredentials | undefined> | undefined;
   const registryLogin = async (): Promise<RegistryCredentials | undefined> =>
     credentials.registry ?? (await (login ??= readDockerLogin(env.images.registry.host, sshVariables ?? {})));
@@ -91,7 +91,7 @@ export function createContext(
     registry,
     hasRegistryLogin: async () => (await registryLogin()) !== undefined,
     registryAt: (host) =>
-      host === registryName(env.images.registry.host)
+      host === canonicalRegistryName(env.images.registry.host)
         ? registry
         : openRegistry(env, credentials, sshVariables ?? {}, host, { signal }),
     vultr: new VultrClient(credentials.vultrKey, { signal }, apis.vultr),
@@ -126,7 +126,7 @@ function oncePerNode<Result>(read: (node: ProbedNode) => Promise<Result>): (node
 function createVaultClient(
   env: Environment,
   credentials: Credentials,
-  { signal, reach }: Required<Pick<ContextOptions, "signal" | "reach">>,
+  { signal, reach }: Required<Pick<DoctorContextOptions, "signal" | "reach">>,
   server?: string,
 ): VaultClient {
   if (!env.vault) throw new Error(`${env.name} has no Vault`);

@@ -3,17 +3,17 @@ import { listenForNotices } from "../../command/notices";
 import type { Check } from "./check";
 import type { DoctorCheckResult } from "./runner";
 
-export interface Progress {
+export interface DoctorProgressDisplay {
   /** Updates the display. Call it as each check finishes. */
   readonly onResult: (result: DoctorCheckResult) => void;
   /** Resolves once all checks have finished and the display is cleared. */
   readonly done: () => Promise<void>;
 }
 
-export const NO_PROGRESS: Progress = { onResult: () => undefined, done: async () => undefined };
+export const NO_PROGRESS: DoctorProgressDisplay = { onResult: () => undefined, done: async () => undefined };
 
 /** Starts the progress display. listr2 is imported lazily, because piped output does not need it. */
-export async function terminalProgress(checks: readonly Check[]): Promise<Progress> {
+export async function startTerminalProgress(checks: readonly Check[]): Promise<DoctorProgressDisplay> {
   const { Listr } = await import("listr2");
   const targets = [...new Set(checks.map((check) => check.target))].map((target) => {
     let finish = (): void => undefined;

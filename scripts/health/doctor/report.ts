@@ -14,7 +14,7 @@ export const EXIT_CODES: Readonly<Record<Verdict, number>> = { pass: 0, fail: 1,
  * Formats one line per check, grouped by target. A check that did not pass is followed by its fix, printed once for
  * consecutive checks that share it.
  */
-export function textReport(
+export function formatTextReport(
   environment: string,
   results: readonly DoctorCheckResult[],
   notChecked: readonly SkippedCheck[],
@@ -71,7 +71,7 @@ function countVerdicts(results: readonly DoctorCheckResult[]): Record<Verdict, n
   return { pass: of("pass"), fail: of("fail"), inconclusive: of("inconclusive") };
 }
 
-export function jsonReport(
+export function formatJsonReport(
   environment: string,
   results: readonly DoctorCheckResult[],
   notChecked: readonly SkippedCheck[],

@@ -23,7 +23,7 @@ export const MAX_SYNC_LATENCY_P99 = Duration.ms(10);
 /**
  * Minimum number of writes that must finish within the probe's time limit. Fewer means that the disk is far too slow.
  */
-export const MIN_SYNC_SAMPLES = 20;
+export const MIN_SYNC_WRITE_SAMPLES = 20;
 
 /** Free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk. */
 export const MIN_NOMAD_DISK_SPACE = Size.gibibytes(5);

@@ -10,7 +10,7 @@ const MAX_EVENT_LINES = 10;
 /** Maximum number of jobs to name in a line. More are shown as a count, and --json lists them. */
 const MAX_NAMED_JOBS = 3;
 
-export function historyText(
+export function formatEventHistory(
   { name, nomad }: Pick<Environment, "name" | "nomad">,
   all: readonly HistoryEvent[],
   since: Date,

@@ -5,7 +5,7 @@
 import { Command, Option } from "commander";
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT, declareExitCodes } from "../../command/exit-codes";
@@ -48,7 +48,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
     script = (node, text, onLine, signal) => runScript(node, text, { onLine, signal }),
     attach = (node, command, interactive) => runInteractive(node, command, { terminal: interactive }),
   } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   const logs = new Command("logs")
     .description("print the logs of a node, or of a job and its last failed allocation")
     .argument("<job|node>", "for example gvfx-api, server-1")

@@ -21,7 +21,7 @@ export async function readClaims(connection: Connection): Promise<ObservedClaims
   return { claims, ledgerError };
 }
 
-export function claimProblems(claims: ObservedClaims["claims"], help: CommandHints): Problem[] {
+export function findClaimProblems(claims: ObservedClaims["claims"], help: CommandHints): Problem[] {
   if ("error" in claims)
     return claims.unasked ? [] : [{ what: `the claims cannot be read: ${claims.error}`, help: help.consul() }];
   return claims.value
@@ -38,7 +38,7 @@ const CLAIM_STATE_TEXTS: Readonly<Record<ClaimStatus["state"], string>> = {
   stale: "exited without releasing its claim, which blocks nothing",
 };
 
-export function claimsText(claims: ObservedClaims["claims"] | undefined): string[] {
+export function formatClaimsSection(claims: ObservedClaims["claims"] | undefined): string[] {
   if (!claims || "error" in claims || claims.value.length === 0) return [];
   const lines = claims.value.map((claim) => {
     const { state, downtime } = claim;

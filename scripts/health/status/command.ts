@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { formatJson } from "../../command/json";
 import { EXIT } from "../../command/exit-codes";
@@ -13,12 +13,19 @@ import { NomadApi } from "../../systems/nomad/api";
 import { readNomadHistory, type NomadHistory } from "../../systems/nomad/history";
 import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 import { listEvents } from "../history/events";
-import { historyText } from "../history/text";
+import { formatEventHistory } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
-import { claimsText } from "./claims";
+import { formatClaimsSection } from "./claims";
 import { collectPlatformStatus, type PlatformStatus } from "./status";
-import { alarmText, clusterText, jobsText, freshnessAndExpiryText, recoveryText, verdictText } from "./text";
-import { haltText } from "./trading";
+import {
+  formatWorkerCountAlarm,
+  formatClusterSection,
+  formatJobsSection,
+  formatFreshnessAndExpiry,
+  formatRecoverySection,
+  formatHealthVerdict,
+} from "./text";
+import { formatTradingHalt } from "./trading";
 
 /** Pause between refreshes with `--watch`. Collecting the status takes one to two seconds. */
 const WATCH_INTERVAL = Duration.seconds(5);
@@ -65,7 +72,7 @@ A missing or stale recovery kit is a warning, and does not change the exit statu
 Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no problem was found but something could not be checked.`,
     )
     .action(
-      createActionFactory(environment, io, { interrupt: {} })(
+      createCommandActionFactory(environment, io, { interrupt: {} })(
         async (
           { env, connection, write, json, signal },
           { watch, since: length }: { readonly watch: boolean; readonly since?: Duration },
@@ -83,13 +90,15 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no probl
             write(
               json
                 ? formatJson({ since, now, happenings: found, missing: others.missing })
-                : historyText(env, found, since, now, others.missing),
+                : formatEventHistory(env, found, since, now, others.missing),
             );
             return EXIT.ok;
           }
           for (;;) {
             const status = await look(connection);
-            write(`${watch && terminal ? CLEAR_TERMINAL : ""}${json ? formatJson(status) : statusText(status)}`);
+            write(
+              `${watch && terminal ? CLEAR_TERMINAL : ""}${json ? formatJson(status) : formatPlatformStatus(status)}`,
+            );
             if (watch) await pause(WATCH_INTERVAL.milliseconds, undefined, { signal }).catch(() => undefined);
             if (watch && !signal.aborted) continue;
             return status.problems.length > 0 ? EXIT.failed : status.unasked.length > 0 ? EXIT.inconclusive : EXIT.ok;
@@ -99,25 +108,25 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no probl
     );
 }
 
-export function statusText(status: PlatformStatus): string {
+export function formatPlatformStatus(status: PlatformStatus): string {
   const { environment, at, jobs, ages, ends, problems, unasked, vaultName } = status;
   const allocations = "value" in status.nomad ? status.nomad.value.jobs.flatMap((job) => job.allocations) : [];
   const kills = formatRecentOomKills(allocations, at);
   return [
-    ...alarmText(status),
-    ...haltText(status.trading),
+    ...formatWorkerCountAlarm(status),
+    ...formatTradingHalt(status.trading),
     `${environment}, ${at.toISOString().slice(0, 19).replace("T", " ")} UTC`,
     "",
-    ...clusterText(status, vaultName),
-    ...claimsText(status.claims),
-    ...jobsText(jobs),
+    ...formatClusterSection(status, vaultName),
+    ...formatClaimsSection(status.claims),
+    ...formatJobsSection(jobs),
     ...(kills.length === 0 ? [] : ["", ...kills]),
-    ...recoveryText(status.continuousBackup, status.kit),
-    ...freshnessAndExpiryText(ages, ends, at),
+    ...formatRecoverySection(status.continuousBackup, status.kit),
+    ...formatFreshnessAndExpiry(ages, ends, at),
     ...(unasked.length === 0 ? [] : ["", "Not checked", ...unasked.map((why) => `  ${why}`)]),
     "",
     ...(problems.length === 0 && unasked.length > 0
       ? ["Inconclusive: no problem was found, but not everything could be checked."]
-      : verdictText(problems)),
+      : formatHealthVerdict(problems)),
   ].join("\n");
 }

@@ -24,7 +24,7 @@ export interface BackupReports {
   readonly deployedAt?: Date;
 }
 
-export interface ContinuousBackup {
+export interface ContinuousBackupStatus {
   /** State of the continuous backup. `starting` means a new WAL stream whose first base backup is not overdue yet. */
   readonly state: "streaming" | "starting" | "unhealthy";
   /** The newest recoverable range; `data backups` lists all. Absent until the current stream has a base backup. */
@@ -57,7 +57,7 @@ export function assessContinuousBackup(
   { nomad }: Pick<ObservedPlatform, "nomad">,
   help: CommandHints,
   now: Date,
-): ContinuousBackup {
+): ContinuousBackupStatus {
   const { maxLag, lateAfter, s3 } = env.dataPlane.backup;
   const [reportedAt, until, from] = [stream.reportedAt, stream.until, runs.recoverableFrom].map(parseTime);
   const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
@@ -104,7 +104,12 @@ export function assessContinuousBackup(
 }
 
 /** Formats the continuous backup's state as rows of the status table. */
-export function continuousBackupRows({ state, range, lagSeconds, singleNode }: ContinuousBackup): string[][] {
+export function formatContinuousBackupRows({
+  state,
+  range,
+  lagSeconds,
+  singleNode,
+}: ContinuousBackupStatus): string[][] {
   const withoutRange =
     state === "starting"
       ? "no range yet: a new stream waits for its base backup"

@@ -11,10 +11,10 @@ import type { NomadClient } from "../../systems/nomad/client";
 import { LIVE_FEEDS, newestRowTime } from "../acceptance/smoke";
 import { MIN_CA_LIFETIME } from "../doctor/thresholds";
 import type { CommandHints } from "../../systems/connection";
-import type { Freshness, Expiry } from "./report";
+import type { DataFreshness, ExpiringItem } from "./report";
 
 /** Returns the age of the newest backup's recovery point. */
-export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<Freshness> {
+export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<DataFreshness> {
   const { recoveryPoint, lastFailure } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
   const { lateAfter } = env.dataPlane.backup;
   const created = recoveryPoint || lastFailure ? undefined : await nomad.createdAt(JOBS.backup);
@@ -31,7 +31,11 @@ export async function backupAge(env: Environment, nomad: NomadClient, help: Comm
  * Returns the age of each live feed's newest row, for the first trading pair that must have rows. One pair is enough,
  * because one worker ingests them all; `gvfx smoke` checks every pair.
  */
-export async function feedAges(env: Environment, data: MarketData, help: CommandHints): Promise<Freshness[]> {
+export async function measureFeedAges(
+  env: Environment,
+  data: MarketData,
+  help: CommandHints,
+): Promise<DataFreshness[]> {
   const pairs = env.markets.bingxOverride ?? allPairs(env.markets);
   const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
   const now = await data.now();
@@ -58,7 +62,7 @@ export async function readCertificateExpiries(
   env: Environment,
   servers: readonly { readonly node: string; readonly url: string }[],
   authority: string | undefined,
-): Promise<Expiry[]> {
+): Promise<ExpiringItem[]> {
   const gvfx = gvfxInvocation(env.name);
   const { fallback } = env.lease;
   const consul = fallback.enabled && fallback.authority && "pem" in fallback.authority ? fallback.authority.pem : "";
@@ -67,7 +71,7 @@ export async function readCertificateExpiries(
   return [
     ...certificates.flatMap((end, n) =>
       end.status === "fulfilled"
-        ? [certificateExpiry(certificateName(servers[n].node), end.value, `${gvfx} rotate certificates`)]
+        ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, `${gvfx} rotate certificates`)]
         : [],
     ),
     ...caBundleExpiry("Nomad's CA certificate", authority ?? "", `${gvfx} rotate authority`),
@@ -75,9 +79,9 @@ export async function readCertificateExpiries(
   ];
 }
 
-export const certificateName = (node: string): string => `Nomad's certificate on ${node}`;
+export const nomadCertificateLabel = (node: string): string => `Nomad's certificate on ${node}`;
 
-const certificateExpiry = (what: string, at: Date, help: string): Expiry => ({
+const certificateExpiry = (what: string, at: Date, help: string): ExpiringItem => ({
   what,
   at,
   renewWithin: MIN_CA_LIFETIME,
@@ -85,7 +89,7 @@ const certificateExpiry = (what: string, at: Date, help: string): Expiry => ({
 });
 
 /** Returns the latest expiry in a CA bundle, which holds several certificates during a rotation. */
-function caBundleExpiry(what: string, pem: string, help: string): Expiry[] {
+function caBundleExpiry(what: string, pem: string, help: string): ExpiringItem[] {
   const ends = (pem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? []).map((one) =>
     Date.parse(new X509Certificate(one).validTo),
   );

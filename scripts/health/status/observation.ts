@@ -11,20 +11,20 @@ import type { NomadClient } from "../../systems/nomad/client";
 import type { VaultClient } from "../../systems/vault";
 import { assessLease, type LeaseCommandHints } from "../../worker/assess";
 import { readLease, type UnleasedWorkerLister } from "../../worker/read-lease";
-import type { LeaseSources } from "../../worker/sources";
+import type { LeaseStateApi } from "../../worker/sources";
 import type { ObservedJob, ObservedPlatform, QueryResult } from "./report";
 
 /** Timeout for a request through a gateway, which itself waits 5 s for a free backend. */
 const GATEWAY_TIMEOUT = Duration.seconds(6);
 
 /** The clients to query. Each factory may throw {@link MissingCredential}. */
-export interface PlatformSources {
+export interface PlatformStatusClients {
   readonly nomad: () => NomadClient;
   /** Returns clients for the Consul servers, any one of which can provide the status. */
   readonly consul: () => readonly ConsulClient[];
   /** Returns the Vault client. Absent in an environment without Vault. */
   readonly vault?: () => VaultClient;
-  readonly lease: () => LeaseSources;
+  readonly lease: () => LeaseStateApi;
   /** Detects workers that run without the lease. */
   readonly unleased: UnleasedWorkerLister;
   /** The API's address through each node's gateway, or why there is none. */
@@ -33,7 +33,7 @@ export interface PlatformSources {
   readonly leaseCommands: LeaseCommandHints;
 }
 
-export async function observePlatform(sources: PlatformSources): Promise<ObservedPlatform> {
+export async function observePlatform(sources: PlatformStatusClients): Promise<ObservedPlatform> {
   const { vault: openVault } = sources;
   const [nomad, consul, vault, gateways, lease] = await Promise.all([
     tryQuery(() => readNomadState(sources.nomad(), sources.expected.jobs)),
@@ -55,7 +55,7 @@ export async function tryQuery<T>(ask: () => Promise<T>): Promise<QueryResult<T>
 }
 
 async function probeGateway(
-  gateway: PlatformSources["gateways"][number],
+  gateway: PlatformStatusClients["gateways"][number],
 ): Promise<ObservedPlatform["gateways"][number]> {
   const { node } = gateway;
   if ("problem" in gateway) return gateway;
@@ -88,7 +88,7 @@ async function readNomadState(
 }
 
 /** Returns Consul's state from the first server that reports a leader, or else from the last one that responded. */
-async function queryConsulServers(servers: PlatformSources["consul"]): Promise<ObservedPlatform["consul"]> {
+async function queryConsulServers(servers: PlatformStatusClients["consul"]): Promise<ObservedPlatform["consul"]> {
   const clients = await tryQuery(async () => servers());
   if ("error" in clients) return clients;
   let last: ObservedPlatform["consul"] = { error: "no server is reachable from this machine" };

@@ -345,7 +345,7 @@ function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints):
 }
 
 /** Lists the reasons why it could not be verified that exactly one worker runs. */
-export function listWorkerCheckGaps({ lease }: Pick<ObservedPlatform, "lease">): string[] {
+export function listUnverifiedWorkerReasons({ lease }: Pick<ObservedPlatform, "lease">): string[] {
   if ("error" in lease) return [];
   const { verdict, holder, runs, seen } = lease.value;
   const { unleased = { problem: "it was not queried" } } = seen;
@@ -357,7 +357,7 @@ export function listWorkerCheckGaps({ lease }: Pick<ObservedPlatform, "lease">):
 }
 
 /** The age of something that must stay fresh, such as a feed's newest row or the newest backup. */
-export interface Freshness {
+export interface DataFreshness {
   readonly what: string;
   /** Time of the newest item; undefined if there is none. */
   readonly since: Date | undefined;
@@ -371,7 +371,7 @@ export interface Freshness {
 }
 
 /** The expiry of something that must be renewed, such as a certificate. */
-export interface Expiry {
+export interface ExpiringItem {
   readonly what: string;
   readonly at: Date;
   /** Remaining lifetime at which renewal is due. */
@@ -379,7 +379,7 @@ export interface Expiry {
   readonly help: string;
 }
 
-export function stalenessProblems(ages: readonly Freshness[], now: Date): Problem[] {
+export function findStalenessProblems(ages: readonly DataFreshness[], now: Date): Problem[] {
   return ages.flatMap(({ what, since, firstDue, atMost, help }) => {
     if (firstDue && now < firstDue) return [];
     if (since === undefined) return [{ what: `${what}: none within ${formatTimeSpan(atMost.milliseconds)}`, help }];
@@ -391,7 +391,7 @@ export function stalenessProblems(ages: readonly Freshness[], now: Date): Proble
   });
 }
 
-export function expiryProblems(ends: readonly Expiry[], now: Date): Problem[] {
+export function findExpiryProblems(ends: readonly ExpiringItem[], now: Date): Problem[] {
   return ends.flatMap(({ what, at, renewWithin, help }) => {
     const left = at.getTime() - now.getTime();
     if (left > renewWithin.milliseconds) return [];

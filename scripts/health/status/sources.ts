@@ -6,13 +6,13 @@ import { ConsulClient } from "../../systems/consul/client";
 import { NomadClient } from "../../systems/nomad/client";
 import { VaultClient } from "../../systems/vault";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
-import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
-import type { PlatformSources } from "./observation";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import type { PlatformStatusClients } from "./observation";
 
 /** Request timeouts. A healthy service on a tailnet responds sooner, and the operator waits for the slowest one. */
 const REQUEST_TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
 
-export function platformSources(connection: Connection): PlatformSources {
+export function createPlatformStatusClients(connection: Connection): PlatformStatusClients {
   const { env } = connection;
   const { vault } = env;
   return {
@@ -35,7 +35,7 @@ export function platformSources(connection: Connection): PlatformSources {
           ...REQUEST_TIMEOUTS,
         });
       }),
-    lease: () => leaseAccess(connection).sources,
+    lease: () => createWorkerLeaseClients(connection).sources,
     unleased: () => findWorkersWithoutLease(connection),
     gateways: env.nodes.map((node) => {
       try {

@@ -2,43 +2,43 @@
 import { ProblemError } from "../../../contracts/problem";
 import { CLUSTER_PORTS, JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
-import { backfillAccess } from "../../data/backfill/backfill-access";
+import { createBackfillAccess } from "../../data/backfill/backfill-access";
 import { readKitStatus, type KitStatus } from "../../keys/kit/status";
 import { openIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
-import { commandHints } from "../../systems/connect";
-import { adminKeyStore } from "../../systems/convex/admin-key-store";
+import { createCommandHints } from "../../systems/connect";
+import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
-import { tradingAccess } from "../../trading/access";
-import { readTradingIfHalted } from "../../trading/operations";
+import { createTradingHaltClients } from "../../trading/access";
+import { readTradingStateIfHalted } from "../../trading/operations";
 import type { TradingState } from "../../trading/state";
-import { claimProblems, readClaims, type ObservedClaims } from "./claims";
-import { assessContinuousBackup, readBackupReports, type ContinuousBackup } from "./continuous-backup";
+import { findClaimProblems, readClaims, type ObservedClaims } from "./claims";
+import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
 import { observePlatform, tryQuery } from "./observation";
-import { backupAge, readCertificateExpiries, certificateName, feedAges } from "./freshness-and-expiry";
+import { backupAge, readCertificateExpiries, nomadCertificateLabel, measureFeedAges } from "./freshness-and-expiry";
 import {
-  stalenessProblems,
-  expiryProblems,
+  findStalenessProblems,
+  findExpiryProblems,
   assessJobs,
   platformProblems,
-  listWorkerCheckGaps,
-  type Freshness,
-  type Expiry,
+  listUnverifiedWorkerReasons,
+  type DataFreshness,
+  type ExpiringItem,
   type JobStatus,
   type ObservedPlatform,
   type Problem,
   type QueryResult,
 } from "./report";
-import { platformSources } from "./sources";
-import { haltProblems } from "./trading";
+import { createPlatformStatusClients } from "./sources";
+import { findTradingHaltProblems } from "./trading";
 
 export interface PlatformStatus extends ObservedPlatform {
   readonly environment: string;
   readonly at: Date;
   readonly jobs: readonly JobStatus[];
-  readonly ages: readonly Freshness[];
-  readonly ends: readonly Expiry[];
+  readonly ages: readonly DataFreshness[];
+  readonly ends: readonly ExpiringItem[];
   readonly claims: ObservedClaims["claims"];
-  readonly continuousBackup: QueryResult<ContinuousBackup>;
+  readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   /** Status of the recovery kit. A missing or stale kit is only a warning, because the platform runs without one. */
   readonly kit: KitStatus;
   /**
@@ -56,8 +56,8 @@ export interface PlatformStatus extends ObservedPlatform {
 /** Collects an environment's status. @throws Error when an environment variable names an unreadable file */
 export async function collectPlatformStatus(connection: Connection): Promise<PlatformStatus> {
   const { env } = connection;
-  const help = commandHints(env);
-  const sources = platformSources(connection);
+  const help = createCommandHints(env);
+  const sources = createPlatformStatusClients(connection);
   const [platform, backup, reports, ends, claims, kit, trading] = await Promise.all([
     observePlatform(sources),
     tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
@@ -65,7 +65,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     tryQuery(() => readCertificateExpiries(env, nomadServers(connection), nomadCaCertificate(connection))),
     readClaims(connection),
     readKitStatus(connection),
-    readTradingIfHalted(tradingAccess(connection)),
+    readTradingStateIfHalted(createTradingHaltClients(connection)),
   ]);
   const continuousBackup =
     "value" in reports ? { value: assessContinuousBackup(env, reports.value, platform, help, new Date()) } : reports;
@@ -89,10 +89,10 @@ async function readFeedAges(
   connection: Connection,
   { lease }: ObservedPlatform,
   help: CommandHints,
-): Promise<Freshness[]> {
+): Promise<DataFreshness[]> {
   if ("error" in lease || lease.value.owner !== "nomad" || lease.value.verdict !== "held") return [];
   await requireAdminKey(connection);
-  return feedAges(connection.env, backfillAccess(connection, "nomad").data, help);
+  return measureFeedAges(connection.env, createBackfillAccess(connection, "nomad").data, help);
 }
 
 /**
@@ -102,7 +102,7 @@ async function readFeedAges(
 async function requireAdminKey(connection: Connection): Promise<void> {
   connection.secrets("read Convex's admin key, which is needed to check the feeds' ages");
   try {
-    await adminKeyStore(connection).read();
+    await openAdminKeyStore(connection).read();
   } catch (error) {
     if (connection.env.vault || !(error instanceof ProblemError && error.id === "secret-denied")) throw error;
     throw new MissingCredential(`the feeds' ages need Convex's admin key: ${error.message}`);
@@ -121,12 +121,12 @@ const nomadCaCertificate = (connection: Connection): string | undefined =>
   authorityOf(connection.env) ?? openIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca;
 
 interface StatusQueryResults extends ObservedClaims {
-  readonly backup: QueryResult<readonly Freshness[]>;
-  readonly continuousBackup: QueryResult<ContinuousBackup>;
+  readonly backup: QueryResult<readonly DataFreshness[]>;
+  readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly kit: KitStatus;
   readonly trading?: TradingState;
-  readonly feeds: QueryResult<readonly Freshness[]>;
-  readonly ends: QueryResult<readonly Expiry[]>;
+  readonly feeds: QueryResult<readonly DataFreshness[]>;
+  readonly ends: QueryResult<readonly ExpiringItem[]>;
 }
 
 /** Combines the query results into a status with its problems and unchecked items. Performs no I/O. */
@@ -156,11 +156,11 @@ export function assembleStatus(
     claims,
   ];
   const unreadCertificates = platform.expected.nodes
-    .map(certificateName)
+    .map(nomadCertificateLabel)
     .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
   const unasked = [
     ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
-    ...listWorkerCheckGaps(platform),
+    ...listUnverifiedWorkerReasons(platform),
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
   ];
@@ -176,16 +176,16 @@ export function assembleStatus(
     kit,
     ...(trading && { trading }),
     problems: [
-      ...haltProblems(trading),
+      ...findTradingHaltProblems(trading),
       ...platformProblems(platform, jobs, help),
-      ...claimProblems(claims, help),
+      ...findClaimProblems(claims, help),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),
       ...(nomadAnswers ? failed("continuous backup", continuousBackup, help.job(JOBS.backupStream)) : []),
       ...("value" in continuousBackup && continuousBackup.value.problem ? [continuousBackup.value.problem] : []),
       ...failed("the feeds", feeds, help.lease),
       ...failed("certificates", ends, help.deploy),
-      ...stalenessProblems(ages, at),
-      ...expiryProblems(known(ends), at),
+      ...findStalenessProblems(ages, at),
+      ...findExpiryProblems(known(ends), at),
     ],
     unasked: [...new Set(unasked)],
     ...(platform.vault && { vaultName: help.vaultName }),

@@ -3,18 +3,18 @@ import { formatTable, pluralize } from "../../command/format";
 import type { KitStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
 import { formatLeaseAlarm } from "../../worker/text";
-import { continuousBackupRows, type ContinuousBackup } from "./continuous-backup";
+import { formatContinuousBackupRows, type ContinuousBackupStatus } from "./continuous-backup";
 import {
   formatTimeSpan,
-  type Freshness,
-  type Expiry,
+  type DataFreshness,
+  type ExpiringItem,
   type JobStatus,
   type ObservedPlatform,
   type Problem,
   type QueryResult,
 } from "./report";
 
-export function clusterText(
+export function formatClusterSection(
   { nomad, consul, vault, gateways, lease }: ObservedPlatform,
   vaultName = "Vault",
 ): string[] {
@@ -70,7 +70,7 @@ export function clusterText(
 const formatQueryError = ({ error, unasked }: { readonly error: string; readonly unasked?: true }): string =>
   unasked ? "not checked" : error;
 
-export function jobsText(jobs: readonly JobStatus[]): string[] {
+export function formatJobsSection(jobs: readonly JobStatus[]): string[] {
   if (jobs.length === 0) return [];
   return [
     "",
@@ -96,12 +96,12 @@ export function jobsText(jobs: readonly JobStatus[]): string[] {
   ];
 }
 
-export function recoveryText(backup: QueryResult<ContinuousBackup>, kit: KitStatus): string[] {
+export function formatRecoverySection(backup: QueryResult<ContinuousBackupStatus>, kit: KitStatus): string[] {
   return [
     "",
     "Recovery",
     ...formatTable([
-      ...("value" in backup ? continuousBackupRows(backup.value) : [["recoverable", formatQueryError(backup)]]),
+      ...("value" in backup ? formatContinuousBackupRows(backup.value) : [["recoverable", formatQueryError(backup)]]),
       ...(kit.fix
         ? [
             ["recovery kit", `Warning: ${kit.text}`],
@@ -112,7 +112,11 @@ export function recoveryText(backup: QueryResult<ContinuousBackup>, kit: KitStat
   ];
 }
 
-export function freshnessAndExpiryText(ages: readonly Freshness[], ends: readonly Expiry[], now: Date): string[] {
+export function formatFreshnessAndExpiry(
+  ages: readonly DataFreshness[],
+  ends: readonly ExpiringItem[],
+  now: Date,
+): string[] {
   const lines = [
     ...ages.map(({ what, since, firstDue, atMost }) => [
       what,
@@ -128,12 +132,12 @@ export function freshnessAndExpiryText(ages: readonly Freshness[], ends: readonl
 }
 
 /** Returns the alarm line that heads the output when two workers run, or none does. */
-export function alarmText({ lease }: Pick<ObservedPlatform, "lease">): string[] {
+export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease">): string[] {
   const alarm = "value" in lease && formatLeaseAlarm(lease.value);
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
-export function verdictText(problems: readonly Problem[]): string[] {
+export function formatHealthVerdict(problems: readonly Problem[]): string[] {
   return problems.length === 0
     ? ["Healthy."]
     : [

@@ -1,14 +1,14 @@
 /** Evaluates and formats a trading halt for `gvfx status`. */
-import { judgeTrading, type TradingState } from "../../trading/state";
-import { formatHeadline, listMissingLayers } from "../../trading/text";
+import { judgeTradingHalt, type TradingState } from "../../trading/state";
+import { formatHaltHeadline, listUnconfirmedHaltLayers } from "../../trading/text";
 import type { Problem } from "./report";
 
-export function haltProblems(trading: TradingState | undefined): Problem[] {
-  if (!trading?.halt || judgeTrading(trading) === "halted") return [];
-  const what = `the trading halt is incomplete; not confirmed: ${listMissingLayers(trading).join(" and ")}`;
+export function findTradingHaltProblems(trading: TradingState | undefined): Problem[] {
+  if (!trading?.halt || judgeTradingHalt(trading) === "halted") return [];
+  const what = `the trading halt is incomplete; not confirmed: ${listUnconfirmedHaltLayers(trading).join(" and ")}`;
   return [{ what, help: "gvfx trading halt" }];
 }
 
-export function haltText(trading: TradingState | undefined): string[] {
-  return trading && ["halted", "partial"].includes(judgeTrading(trading)) ? [formatHeadline(trading)] : [];
+export function formatTradingHalt(trading: TradingState | undefined): string[] {
+  return trading && ["halted", "partial"].includes(judgeTradingHalt(trading)) ? [formatHaltHeadline(trading)] : [];
 }

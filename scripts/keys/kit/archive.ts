@@ -25,7 +25,7 @@ export type KitSecrets = Readonly<Record<string, Readonly<Record<string, string>
 /** Saved cutover state: the switches and evidence by Consul key, and the ledger's entries by Nomad variable path. */
 export type CutoverRecords = z.infer<typeof cutoverSchema>;
 
-export interface Kit {
+export interface RecoveryKit {
   readonly environment: string;
   readonly createdAt: string;
   /** The git commit checked out when the kit was created. Absent outside a git repository. */
@@ -38,7 +38,7 @@ export interface Kit {
 
 const zipEntryName = (path: string): string => (isAbsolute(path) ? `outside${path}` : `files/${path}`);
 
-export function packKit({ files, secrets, cutover, ...manifest }: Kit): Promise<Buffer> {
+export function packKit({ files, secrets, cutover, ...manifest }: RecoveryKit): Promise<Buffer> {
   const zip = new ZipFile();
   const add = (name: string, content: Buffer): void => zip.addBuffer(content, name, { mode: 0o100600 });
   const addJson = (name: string, value: unknown): void => add(name, Buffer.from(`${JSON.stringify(value, null, 2)}\n`));
@@ -54,7 +54,7 @@ export function packKit({ files, secrets, cutover, ...manifest }: Kit): Promise<
  * Parses a decrypted kit archive.
  * @throws ProblemError if the kit is incomplete, or contains a path that is unsafe to write
  */
-export async function unpackKit(file: string, archive: Buffer): Promise<Kit> {
+export async function unpackKit(file: string, archive: Buffer): Promise<RecoveryKit> {
   const invalid = (why: string, fix = "name a file that gvfx kit create wrote"): ProblemError =>
     new ProblemError("kit-invalid", { file, why }, `${file} is not a usable recovery kit: ${why}.\nFix: ${fix}`);
   const entries = await readEntries(archive).catch((error: Error) => {

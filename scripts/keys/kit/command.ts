@@ -13,16 +13,16 @@ import { errorMessage } from "../../command/format";
 import type { CommandIo } from "../../command/io";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { openStoredClaims } from "../../procedure/open-claims";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import { SecretValueSource, inputDisplayName, type ValueSourceDependencies } from "../secrets/value-source";
 import { checkRecipients, decrypt, parseIdentities, type EncryptionKey } from "./age";
-import { unpackKit, type Kit } from "./archive";
+import { unpackKit, type RecoveryKit } from "./archive";
 import type { OnConflict } from "./conflict";
-import { collectKit, listUncommitted, readRevision, requireNewFile, writeKit } from "./create";
-import { restoreCutover } from "./cutover";
+import { collectKitContents, listUncommittedFiles, readGitRevision, requireNewFile, writeKit } from "./create";
+import { restoreCutoverRecords } from "./cutover";
 import { restoreFiles } from "./restore-files";
 import { restoreSecrets } from "./secrets";
-import { recordKit } from "./status";
+import { saveKitDigests } from "./status";
 
 export interface KitDependencies extends CommandIo, Pick<ValueSourceDependencies, "prompt" | "readInput"> {
   /** Whether output goes to a terminal, where `kit keys` refuses to print secrets. @default process.stdout.isTTY */
@@ -54,7 +54,7 @@ const DATA_RESTORE_SECRETS = [
 export function kitCommand(environment: () => Environment, io: KitDependencies = {}): Command {
   const { variables = process.env, terminal = process.stdout.isTTY } = io;
   const given = new SecretValueSource({ prompt: process.stdin.isTTY ? promptOnStderr : undefined, ...io }, variables);
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   const identityOption = (): Option =>
     new Option("--identity <file>", "the private key of a recipient, as age-keygen wrote it; - is standard input");
 
@@ -77,7 +77,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     return { passphrase };
   }
 
-  async function openKit(file: string, { identity }: OpenFlags): Promise<Kit> {
+  async function openKit(file: string, { identity }: OpenFlags): Promise<RecoveryKit> {
     const archive = await decrypt(file, readKitFile(file), async (byPassphrase) => {
       if (byPassphrase) return { passphrase: await askPassphrase("Passphrase of the kit:") };
       if (identity === undefined)
@@ -113,11 +113,11 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
         requireNewFile(file);
         const lock = await chooseEncryptionKey(flags.recipient ?? []);
         const claim = () => openStoredClaims(connection, logError).take("kit");
-        const kit = await withLocks({ claim }, () => collectKit(connection, now()));
+        const kit = await withLocks({ claim }, () => collectKitContents(connection, now()));
         await writeKit(file, kit, lock);
-        recordKit(kit);
+        saveKitDigests(kit);
         write(formatKitSummary(env, file, kit));
-        const uncommitted = await listUncommitted(kit);
+        const uncommitted = await listUncommittedFiles(kit);
         if (uncommitted.length > 0)
           logError(`in neither the kit nor its revision: ${uncommitted.join(", ")}.\nFix: commit and push them`);
       }),
@@ -143,8 +143,8 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
         if (flags.secrets) return restoreToCluster(context, kit, onConflict);
         rejectCheckoutSubdirectory();
         context.write(restoreFiles(kit, onConflict, environment, context.now()).join("\n"));
-        recordKit(kit);
-        if (kit.revision && kit.revision !== (await readRevision()))
+        saveKitDigests(kit);
+        if (kit.revision && kit.revision !== (await readGitRevision()))
           context.logError(
             `The kit was created at another revision. To deploy what ran then: git checkout ${kit.revision}`,
           );
@@ -172,7 +172,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
 
 async function restoreToCluster(
   { env, connection, write }: CommandContext,
-  kit: Kit,
+  kit: RecoveryKit,
   onConflict: OnConflict,
 ): Promise<void> {
   if (kit.environment !== env.name)
@@ -181,7 +181,7 @@ async function restoreToCluster(
     );
   const store = connection.secrets("read, create and update the secrets");
   write((await restoreSecrets(env, store, kit.secrets, onConflict)).join("\n"));
-  const lines = await restoreCutover(connection, kit.cutover).catch((error: unknown) => {
+  const lines = await restoreCutoverRecords(connection, kit.cutover).catch((error: unknown) => {
     throw new Error(
       `the secrets are restored, but not the cutover's switches and ledger: ${errorMessage(error)}\n` +
         `Fix: repeat the command with the management tokens of Consul and Nomad`,
@@ -191,7 +191,7 @@ async function restoreToCluster(
   for (const line of lines) write(line);
 }
 
-function formatKitSummary({ backend }: Environment, file: string, { files, secrets, revision }: Kit): string {
+function formatKitSummary({ backend }: Environment, file: string, { files, secrets, revision }: RecoveryKit): string {
   const count = Object.values(secrets).flatMap((fields) => Object.keys(fields)).length;
   return [
     `${file} is written and was read back. It holds:`,

@@ -8,9 +8,9 @@ import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
 import { run } from "../../systems/run";
 import { decrypt, encrypt, type EncryptionKey } from "./age";
-import { packKit, unpackKit, type Kit } from "./archive";
-import { readCutover } from "./cutover";
-import { listStateFiles, parseState, readKitFiles } from "./files";
+import { packKit, unpackKit, type RecoveryKit } from "./archive";
+import { readCutoverRecords } from "./cutover";
+import { listStateFiles, parseTerraformState, readKitFiles } from "./files";
 import { readSecrets } from "./secrets";
 
 /**
@@ -27,7 +27,7 @@ export function requireNewFile(file: string): void {
 }
 
 /** Reads the files, secrets and cutover state for a new kit. @throws UserError if the kit would be incomplete */
-export async function collectKit(connection: Connection, now: Date): Promise<Kit> {
+export async function collectKitContents(connection: Connection, now: Date): Promise<RecoveryKit> {
   const { env } = connection;
   const files = readCompleteFiles(env);
   const { secrets, lacking } = await readSecrets(env, connection.secrets("read every secret"));
@@ -36,8 +36,8 @@ export async function collectKit(connection: Connection, now: Date): Promise<Kit
       `the secret store lacks ${lacking.join(", ")}`,
       `see ${gvfxInvocation(env.name)} secrets check. If the store was lost: docs/runbooks/secret-store-lost.md`,
     );
-  const cutover = await readCutover(connection);
-  const revision = await readRevision();
+  const cutover = await readCutoverRecords(connection);
+  const revision = await readGitRevision();
   // Check that the files are unchanged: a direct run of Terraform or cdktf takes no claim, so it may have modified them
   // meanwhile.
   if (!isDeepStrictEqual(files, readCompleteFiles(env)))
@@ -66,7 +66,7 @@ function readCompleteFiles(env: Environment): Map<string, Buffer> {
       `${states[0]} is missing or empty`,
       "create the kit on the machine that deployed the platform",
     );
-  const damaged = states.find((state) => files.has(state) && !parseState(files.get(state)!));
+  const damaged = states.find((state) => files.has(state) && !parseTerraformState(files.get(state)!));
   if (damaged) throw incompleteKitError(`${damaged} is not a Terraform state`, `restore it from ${damaged}.backup`);
   return files;
 }
@@ -82,17 +82,17 @@ const readGitOutput = (...args: string[]): Promise<string> =>
     () => "",
   );
 
-export const readRevision = (): Promise<string> => readGitOutput("rev-parse", "HEAD");
+export const readGitRevision = (): Promise<string> => readGitOutput("rev-parse", "HEAD");
 
 /** Lists the modified files and untracked TypeScript files that are in neither the kit nor its git revision. */
-export async function listUncommitted({ files }: Kit): Promise<string[]> {
+export async function listUncommittedFiles({ files }: RecoveryKit): Promise<string[]> {
   const changed = await readGitOutput("ls-files", "-z", "--others", "--exclude-standard", "--", "*.ts");
   const edited = await readGitOutput("diff", "-z", "--name-only", "--relative", "HEAD");
   return `${changed}\0${edited}`.split("\0").filter((path) => path !== "" && !files.has(path));
 }
 
 /** Encrypts and writes a kit. The file gets its final name only after it has been read back, decrypted and compared. */
-export async function writeKit(file: string, kit: Kit, lock: EncryptionKey): Promise<void> {
+export async function writeKit(file: string, kit: RecoveryKit, lock: EncryptionKey): Promise<void> {
   const { sealed, key } = await encrypt(await packKit(kit), lock);
   const temporary = `${file}.${process.pid}.tmp`;
   try {

@@ -22,17 +22,17 @@ function listCutoverKeys({ env }: Connection): string[] {
   return [workerOwner, traffic, sections, ...gates];
 }
 
-export function listLedger(connection: Connection): Promise<string[]> {
+export function listCutoverLedgerPaths(connection: Connection): Promise<string[]> {
   return new NomadVariables(connection.nomad("reader")).list(CUTOVER_VARIABLES);
 }
 
 async function readLedger(connection: Connection): Promise<CutoverRecords["ledger"]> {
-  const paths = await listLedger(connection);
+  const paths = await listCutoverLedgerPaths(connection);
   const entries = await new NomadVariables(connection.nomad("reader")).readAll(paths);
   return Object.fromEntries(paths.map((path, index) => [path, entries[index]]));
 }
 
-export async function readCutover(connection: Connection): Promise<CutoverRecords> {
+export async function readCutoverRecords(connection: Connection): Promise<CutoverRecords> {
   const consul = openConsul(connection);
   const keys: Record<string, string> = {};
   for (const key of listCutoverKeys(connection)) {
@@ -46,7 +46,10 @@ export async function readCutover(connection: Connection): Promise<CutoverRecord
  * Recreates the missing cutover keys and ledger entries, without changing existing ones. Returns a message for each
  * change.
  */
-export async function restoreCutover(connection: Connection, { keys, ledger }: CutoverRecords): Promise<string[]> {
+export async function restoreCutoverRecords(
+  connection: Connection,
+  { keys, ledger }: CutoverRecords,
+): Promise<string[]> {
   const { workerOwner } = kvPaths(connection.env.nomad.namespace);
   const consul = openConsul(connection);
   const lines: string[] = [];

@@ -21,7 +21,7 @@ const stateSchema = z.object({
 export const isStateFile = (path: string): boolean => path.endsWith(".tfstate");
 
 /** Parses a Terraform state file. Returns undefined for any other content. */
-export function parseState(content: Buffer): z.infer<typeof stateSchema> | undefined {
+export function parseTerraformState(content: Buffer): z.infer<typeof stateSchema> | undefined {
   return stateSchema.safeParse(parseJson(decoded(content))).data;
 }
 
@@ -29,8 +29,8 @@ export function parseState(content: Buffer): z.infer<typeof stateSchema> | undef
  * Returns whether a state file is blank or has no resources. Terraform leaves such files after its first lock, and
  * after a destroy.
  */
-export function isEmptyState(content: Buffer): boolean {
-  return decoded(content).trim() === "" || parseState(content)?.resources.length === 0;
+export function isEmptyTerraformState(content: Buffer): boolean {
+  return decoded(content).trim() === "" || parseTerraformState(content)?.resources.length === 0;
 }
 
 /** Returns the paths of the local Terraform states, foundation's first. Empty with HCP Terraform. */
@@ -56,7 +56,7 @@ export function readKitFiles(env: Environment): Map<string, Buffer> {
     listKitPaths(env)
       .filter((path) => existsSync(path))
       .map((path) => [path, readFileSync(path)] as const)
-      .filter(([path, content]) => !(isStateFile(path) && isEmptyState(content))),
+      .filter(([path, content]) => !(isStateFile(path) && isEmptyTerraformState(content))),
   );
 }
 

@@ -5,16 +5,21 @@ import { ProblemError } from "../../../contracts/problem";
 import { replaceFile } from "../../systems/replace-file";
 import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
-import type { Kit } from "./archive";
+import type { RecoveryKit } from "./archive";
 import { conflictError, type OnConflict } from "./conflict";
-import { isEmptyState, isStateFile, listKitPaths, parseState } from "./files";
+import { isEmptyTerraformState, isStateFile, listKitPaths, parseTerraformState } from "./files";
 
 /**
  * Writes a kit's files to disk. The environment is loaded only to authorize a path outside the working directory,
  * because its file may itself be in the kit.
  * @returns one status line per file
  */
-export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () => Environment, now: Date): string[] {
+export function restoreFiles(
+  kit: RecoveryKit,
+  onConflict: OnConflict,
+  environment: () => Environment,
+  now: Date,
+): string[] {
   const files = [...kit.files].map(([path, content]) => ({ path, content, found: compareWithDisk(path, content) }));
   const conflicts = files.flatMap(({ path, found }) => (typeof found === "object" ? `${path}: ${found.differs}` : []));
   if (conflicts.length > 0 && onConflict === "refuse") throw conflictError(conflicts);
@@ -42,10 +47,10 @@ export function restoreFiles(kit: Kit, onConflict: OnConflict, environment: () =
 function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { readonly differs: string } {
   if (!existsSync(path)) return "absent";
   const present = readFileSync(path);
-  if (isStateFile(path) && isEmptyState(present)) return "absent";
+  if (isStateFile(path) && isEmptyTerraformState(present)) return "absent";
   const textOf = (bytes: Buffer): string => decoded(bytes).replaceAll("\r\n", "\n");
   if (textOf(present) === textOf(content)) return "same";
-  const [here, kept] = [parseState(present), parseState(content)];
+  const [here, kept] = [parseTerraformState(present), parseTerraformState(content)];
   if (!here || !kept || (here.lineage === kept.lineage && here.serial === kept.serial))
     return { differs: "differs from the kit's" };
   if (here.lineage !== kept.lineage) return { differs: "the state of another deployment" };

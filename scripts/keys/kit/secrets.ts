@@ -4,7 +4,7 @@ import { SECRETS } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
-import { secretLocation, type SecretStore } from "../../systems/secret-store";
+import { secretDisplayPath, type SecretStore } from "../../systems/secret-store";
 import { missingSecretsByJob, computeSecretsState } from "../secrets/state";
 import type { KitSecrets } from "./archive";
 import { conflictError, type OnConflict } from "./conflict";
@@ -17,7 +17,7 @@ const readAllSecretPaths = async (store: SecretStore) =>
 /**
  * Reads every field of every secret path, including fields outside the catalog, such as former backup keys.
  * @returns the secrets, and the names of the missing ones that jobs need in order to start
- * @throws SecretDenied
+ * @throws SecretAccessDenied
  */
 export async function readSecrets(
   env: Environment,
@@ -29,7 +29,7 @@ export async function readSecrets(
   const missing = needed.flatMap(({ secret, state: found }) => (found === "missing" ? secret.field : []));
   return {
     secrets: Object.fromEntries([...stored].flatMap(([path, at]) => (at && !at.deleted ? [[path, at.fields]] : []))),
-    lacking: [...new Set(missing), ...[...state.deletedPaths.keys()].map((path) => secretLocation(env, path))],
+    lacking: [...new Set(missing), ...[...state.deletedPaths.keys()].map((path) => secretDisplayPath(env, path))],
   };
 }
 
@@ -69,7 +69,7 @@ export async function restoreSecrets(
       throw new ProblemError(
         "kit-secret-not-stored",
         { path },
-        `${secretLocation(env, path)} does not hold what was just written.\nFix: repeat the command`,
+        `${secretDisplayPath(env, path)} does not hold what was just written.\nFix: repeat the command`,
       );
   }
   const written = plans.flatMap((plan) => plan.written);

@@ -14,9 +14,9 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import type { Connection } from "../../systems/connection";
 import { replaceFile } from "../../systems/replace-file";
-import type { Kit, KitSecrets } from "./archive";
-import { listLedger } from "./cutover";
-import { isStateFile, parseState, readKitFiles } from "./files";
+import type { RecoveryKit, KitSecrets } from "./archive";
+import { listCutoverLedgerPaths } from "./cutover";
+import { isStateFile, parseTerraformState, readKitFiles } from "./files";
 import { readSecrets } from "./secrets";
 
 export interface KitStatus {
@@ -47,10 +47,10 @@ const sha256 = (content: Buffer | string): string => createHash("sha256").update
  * Hashes each file. A Terraform state's serial is excluded, because an apply that changes nothing may still increment
  * it.
  */
-function digestFiles(files: Kit["files"]): KitRecord["files"] {
+function digestFiles(files: RecoveryKit["files"]): KitRecord["files"] {
   return Object.fromEntries(
     [...files].map(([path, content]) => {
-      const state = isStateFile(path) ? parseState(content) : undefined;
+      const state = isStateFile(path) ? parseTerraformState(content) : undefined;
       return [path, sha256(state ? JSON.stringify([state.lineage, state.resources, state.outputs]) : content)];
     }),
   );
@@ -85,7 +85,7 @@ function readRecord(environment: string): KitRecord | undefined {
 }
 
 /** Saves a kit's digests on this machine, unless those of a newer kit are already saved. */
-export function recordKit({ environment, createdAt, files, secrets, cutover }: Kit): void {
+export function saveKitDigests({ environment, createdAt, files, secrets, cutover }: RecoveryKit): void {
   if ((readRecord(environment)?.createdAt ?? "") > createdAt) return;
   const record: KitRecord = {
     createdAt,
@@ -96,7 +96,7 @@ export function recordKit({ environment, createdAt, files, secrets, cutover }: K
   replaceFile(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`, { secret: true });
 }
 
-export const createKitCommand = ({ name }: Pick<Environment, "name">): string =>
+export const kitCreateCommandLine = ({ name }: Pick<Environment, "name">): string =>
   `${gvfxInvocation(name)} kit create FILE`;
 
 /**
@@ -111,7 +111,7 @@ export async function readKitStatus(connection: Connection): Promise<KitStatus> 
       (error: unknown) => void unchecked.push(`${what} (${errorMessage(error).split("\n")[0]})`),
     );
   const record = await attempt("its record", () => readRecord(env.name));
-  const fix = createKitCommand(env);
+  const fix = kitCreateCommandLine(env);
   if (!record) return { state: "missing", changed: [], text: "none was created or restored on this machine", fix };
 
   const [files = record.files, secrets = record.secrets, ledger = record.ledger] = await Promise.all([
@@ -119,7 +119,7 @@ export async function readKitStatus(connection: Connection): Promise<KitStatus> 
     attempt("secrets", async () =>
       digestSecrets((await readSecrets(env, connection.secrets("read the secrets"))).secrets),
     ),
-    attempt("cutover ledger", async () => digestLedger(await listLedger(connection))),
+    attempt("cutover ledger", async () => digestLedger(await listCutoverLedgerPaths(connection))),
   ]);
   const changed = [
     ...Object.keys({ ...record.files, ...files }).filter((path) => files[path] !== record.files[path]),

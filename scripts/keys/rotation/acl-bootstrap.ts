@@ -5,7 +5,7 @@ import type { Connection } from "../../systems/connection";
 import type { NomadEndpoint } from "../../systems/nomad/api";
 import { NomadOperator } from "../../systems/nomad/operator";
 import { runScript } from "../../systems/ssh";
-import type { Deployer } from "../../systems/terraform/terraform";
+import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
 import type { AclBootstrapClient } from "./management-token";
 import { NomadAcl } from "../../systems/nomad/acl";
 
@@ -15,7 +15,7 @@ import { NomadAcl } from "../../systems/nomad/acl";
  */
 export function createAclBootstrapClient(
   { env, machine, variables }: Connection,
-  deployer: Deployer,
+  deployer: TerraformDeployOperations,
 ): AclBootstrapClient {
   const endpoint = async (token: string): Promise<NomadEndpoint> => ({
     addresses: [env.nomad.address],

@@ -3,23 +3,23 @@ import { Argument, Command } from "commander";
 import { nextOf, SHARED_KEYS, stepOf, type SharedKey } from "../../../contracts/rotation";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
-import { createKitCommand } from "../kit/status";
-import { createActionFactory } from "../../systems/command-context";
+import { kitCreateCommandLine } from "../kit/status";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { runProcedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
-import { claimForDeploy, yesOption } from "../../procedure/open-claims";
+import { claimForDeploy, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
-import { Terraform, type Deployer } from "../../systems/terraform/terraform";
+import { Terraform, type TerraformDeployOperations } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
-import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
 import { isCaFileStale, syncCaFile, rotationFile, writeCaFile } from "./files";
 import { planManagementTokenRotation, type AclBootstrapClient } from "./management-token";
 import { createAclBootstrapClient } from "./acl-bootstrap";
 import { sharedKeyCliName, planSharedKeyRotation, type RotationFile } from "./shared-keys";
 import { TOKEN_HOLDER_NAMES, planCertificateRotation, planTokenRotation, type TokenHolderName } from "./tokens";
-import { approveNodeLogins } from "../../systems/machines";
+import { approveNodeSshLogins } from "../../systems/machines";
 import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const SHARED_KEYS_BY_NAME = Object.fromEntries(SHARED_KEYS.map((key) => [sharedKeyCliName(key), key])) as Readonly<
@@ -33,13 +33,13 @@ const ROTATION_TARGETS = [
 ] as const;
 
 export interface RotationDependencies extends CommandIo {
-  readonly deployer?: (env: Environment) => Deployer;
+  readonly deployer?: (env: Environment) => TerraformDeployOperations;
   readonly file?: (env: Environment) => RotationFile;
-  readonly management?: (connection: Connection, deployer: Deployer) => AclBootstrapClient;
+  readonly management?: (connection: Connection, deployer: TerraformDeployOperations) => AclBootstrapClient;
   /** Updates the CA file with the deployed CA certificate. Returns whether the file changed. */
-  readonly syncCaFile?: (env: Environment, deployer: Deployer) => Promise<boolean>;
+  readonly syncCaFile?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
   /** Returns whether the CA file exists and differs from foundation's CA certificate. */
-  readonly isCaFileStale?: (env: Environment, deployer: Deployer) => Promise<boolean>;
+  readonly isCaFileStale?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
   /** Returns whether the legacy worker holds the worker lease. */
   readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
 }
@@ -59,7 +59,11 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     syncCaFile: follow = syncCaFile,
     legacyHolds = isLeaseHeldByLegacy,
   } = io;
-  const deployed = async (env: Environment, deployer: Deployer, log: (line: string) => void): Promise<void> => {
+  const deployed = async (
+    env: Environment,
+    deployer: TerraformDeployOperations,
+    log: (line: string) => void,
+  ): Promise<void> => {
     if (await follow(env, deployer)) log(`${env.nomad.authorityFile}: updated`);
   };
 
@@ -72,10 +76,10 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
       false,
     )
     .option("--confirm <environment>", "environment name; required outside a lab, because agents are restarted")
-    .addOption(yesOption())
+    .addOption(continueWithoutClaimOption())
     .addHelpText("after", ROTATE_HELP)
     .action(
-      createActionFactory(
+      createCommandActionFactory(
         environment,
         io,
       )(async (task, what: readonly string[], { writeOnly, confirm, yes }: RotateFlags) => {
@@ -94,7 +98,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             `deploys to "${env.name}" and restarts its Nomad agents one at a time`,
             `GVFX_ENV=lab npm run gvfx -- rotate ${what.join(" ")}`,
           );
-        if (!writeOnly && !io.deployer) await approveNodeLogins(env, task.variables);
+        if (!writeOnly && !io.deployer) await approveNodeSshLogins(env, task.variables);
         const deployer = deployerFor(env);
         const keys = [...new Set(shared)];
         const holders = [...new Set(what)].filter(isHolder);
@@ -128,7 +132,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
           { trapInterrupt: say },
         );
         if (what.includes("management-token")) say(`commit ${rotations.path}`);
-        if (!writeOnly) say(`create a new recovery kit: ${createKitCommand(env)}`);
+        if (!writeOnly) say(`create a new recovery kit: ${kitCreateCommandLine(env)}`);
 
         async function planKeys(): Promise<Steps> {
           if (
@@ -156,7 +160,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
 }
 
 async function isLeaseHeldByLegacy(connection: Connection): Promise<boolean> {
-  const seen = await readLease(leaseAccess(connection).sources);
+  const seen = await readLease(createWorkerLeaseClients(connection).sources);
   return assessLease(seen, leaseCommandHints(connection.env)).holder?.side === "legacy";
 }
 
@@ -164,7 +168,7 @@ async function isLeaseHeldByLegacy(connection: Connection): Promise<boolean> {
  * `gvfx authority`: writes Nomad's CA certificate to a file, so that other stacks can be planned without foundation's
  * state.
  */
-export function authorityCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
+export function caCertificateCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const { deployer = (env) => new Terraform(env) } = io;
   return declareExitCodes(new Command("authority"), { onError: EXIT.failed })
     .description("write Nomad's CA certificate to a file, so later stacks need no access to foundation's state")
@@ -173,7 +177,7 @@ export function authorityCommand(environment: () => Environment, io: RotationDep
       "\nRun it after foundation's first deploy: it reads Terraform outputs. `gvfx rotate authority` keeps the file up to date.",
     )
     .action(
-      createActionFactory(
+      createCommandActionFactory(
         environment,
         io,
       )(async ({ env, write }) => {

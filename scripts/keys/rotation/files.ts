@@ -5,7 +5,7 @@ import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { replaceFile } from "../../systems/replace-file";
-import type { Deployer } from "../../systems/terraform/terraform";
+import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
 import type { RotationFile } from "./shared-keys";
 
 export function rotationFile({ nomad: { rotationFile: path } }: Environment): RotationFile {
@@ -21,7 +21,7 @@ export function rotationFile({ nomad: { rotationFile: path } }: Environment): Ro
  */
 export async function writeCaFile(
   { name, nomad: { authorityFile } }: Environment,
-  deployer: Pick<Deployer, "outputs">,
+  deployer: Pick<TerraformDeployOperations, "outputs">,
 ): Promise<boolean> {
   const pem = (await deployer.outputs("foundation"))["nomad-ca"];
   if (pem === undefined)
@@ -36,7 +36,7 @@ export async function writeCaFile(
 /** Returns whether the CA file exists and differs from the deployed CA certificate. */
 export async function isCaFileStale(
   { nomad: { authorityFile } }: Environment,
-  deployer: Pick<Deployer, "outputs">,
+  deployer: Pick<TerraformDeployOperations, "outputs">,
 ): Promise<boolean> {
   if (!existsSync(authorityFile)) return false;
   return pemOf(readText(authorityFile)) !== pemOf((await deployer.outputs("foundation"))["nomad-ca"] ?? "");
@@ -46,6 +46,9 @@ export async function isCaFileStale(
  * Updates the CA file with the deployed certificate, if the environment uses that file. A rotation calls this after
  * each deploy.
  */
-export async function syncCaFile(env: Environment, deployer: Pick<Deployer, "outputs">): Promise<boolean> {
+export async function syncCaFile(
+  env: Environment,
+  deployer: Pick<TerraformDeployOperations, "outputs">,
+): Promise<boolean> {
   return existsSync(env.nomad.authorityFile) && (await writeCaFile(env, deployer));
 }

@@ -5,8 +5,8 @@
  */
 import type { Rotation } from "../../../contracts/rotation";
 import type { Steps } from "../../procedure/step";
-import type { Deployer } from "../../systems/terraform/terraform";
-import { requireDeployed, type RotationFile } from "./shared-keys";
+import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
+import { requireNoUndeployedChanges, type RotationFile } from "./shared-keys";
 
 /** The cluster operations needed to install a new Nomad management token. */
 export interface AclBootstrapClient {
@@ -25,7 +25,7 @@ export interface AclBootstrapClient {
 }
 
 export interface ManagementTokenOptions {
-  readonly deployer: Deployer;
+  readonly deployer: TerraformDeployOperations;
   readonly file: RotationFile;
   readonly world: AclBootstrapClient;
   readonly say: (line: string) => void;
@@ -55,7 +55,7 @@ export async function planManagementTokenRotation({
 
   async function writeGeneration(): Promise<void> {
     if (await wasInterrupted(deployer)) return say(`resuming with generation ${file.read().managementToken}`);
-    await requireDeployed(deployer, "foundation");
+    await requireNoUndeployedChanges(deployer, "foundation");
     const rotation: Rotation = file.read();
     file.write({ ...rotation, managementToken: rotation.managementToken + 1 });
     await deployer.synthesize();
@@ -94,12 +94,12 @@ export async function planManagementTokenRotation({
   }
 }
 
-function currentSecretAddresses(deployer: Deployer): readonly string[] {
+function currentSecretAddresses(deployer: TerraformDeployOperations): readonly string[] {
   return deployer.addresses("foundation", /\/acl\/secret(-\d+)?$/);
 }
 
 /** Returns whether an earlier run wrote the token's next generation but did not finish deploying it. */
-async function wasInterrupted(deployer: Deployer): Promise<boolean> {
+async function wasInterrupted(deployer: TerraformDeployOperations): Promise<boolean> {
   const deployed = (await deployer.deployed("foundation")).filter((address) =>
     /^random_bytes\.acl_secret/.test(address),
   );

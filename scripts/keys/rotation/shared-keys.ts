@@ -5,7 +5,7 @@
  */
 import { nextOf, SHARED_KEYS, stepOf, type Rotation, type SharedKey, type Step } from "../../../contracts/rotation";
 import type { Steps } from "../../procedure/step";
-import type { Deployer, StackId } from "../../systems/terraform/terraform";
+import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
 
 export interface RotationFile {
   readonly path: string;
@@ -13,8 +13,8 @@ export interface RotationFile {
   write(rotation: Rotation): void;
 }
 
-export interface SharedKeysOptions {
-  readonly deployer: Deployer;
+export interface SharedKeyRotationOptions {
+  readonly deployer: TerraformDeployOperations;
   readonly file: RotationFile;
   readonly say: (line: string) => void;
   /** Whether to only write the next step to the rotation file, so that a pull request can deploy it. @default false */
@@ -36,7 +36,7 @@ const STEP_DESCRIPTIONS: Readonly<Record<Step, string>> = {
  */
 export async function planSharedKeyRotation(
   keys: readonly SharedKey[],
-  { deployer, file, say, writeOnly = false, deployed = async () => undefined }: SharedKeysOptions,
+  { deployer, file, say, writeOnly = false, deployed = async () => undefined }: SharedKeyRotationOptions,
 ): Promise<Steps> {
   const isRotating = (key: SharedKey): boolean => stepOf(file.read()[key]) !== undefined;
   const inProgress = SHARED_KEYS.filter(isRotating);
@@ -51,7 +51,7 @@ export async function planSharedKeyRotation(
     return [{ title: "write the next step", uninterruptible: true, run: async () => writeNextStep(rotating) }];
   await deployer.synthesize();
   if (inProgress.length === 0) {
-    await requireDeployed(deployer, "foundation");
+    await requireNoUndeployedChanges(deployer, "foundation");
     return planDeploys(rotating);
   }
   say(`resuming ${inProgress.map((key) => `${sharedKeyCliName(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
@@ -99,7 +99,10 @@ export async function planSharedKeyRotation(
  * Checks that a stack has no undeployed changes, which a rotation would deploy without review.
  * @throws Error if it has any
  */
-export async function requireDeployed(deployer: Pick<Deployer, "hasChanges" | "gvfx">, stack: StackId): Promise<void> {
+export async function requireNoUndeployedChanges(
+  deployer: Pick<TerraformDeployOperations, "hasChanges" | "gvfx">,
+  stack: StackId,
+): Promise<void> {
   if (await deployer.hasChanges(stack))
     throw new Error(
       `${stack} has changes that are not deployed. ` +

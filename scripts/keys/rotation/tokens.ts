@@ -1,19 +1,19 @@
 /** Rotates the ACL tokens and node certificates that the stacks create, by replacing their Terraform resources. */
 import type { Steps } from "../../procedure/step";
-import type { Deployer, StackId } from "../../systems/terraform/terraform";
-import { requireDeployed } from "./shared-keys";
+import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
+import { requireNoUndeployedChanges } from "./shared-keys";
 
 interface TokenHolder {
   readonly stack: StackId;
   /** Matches the construct paths of the holder's tokens. */
   readonly paths: RegExp;
   /** Returns instructions for distributing the new token. */
-  readonly then: (deployer: Deployer) => string;
+  readonly then: (deployer: TerraformDeployOperations) => string;
 }
 
 const distributionAdvice =
   (stack: StackId, output: string, who: string) =>
-  (deployer: Deployer): string =>
+  (deployer: TerraformDeployOperations): string =>
     `Give it to ${who}: ${deployer.commandIn(stack)} output -raw ${output}`;
 
 export const TOKEN_HOLDERS = {
@@ -76,8 +76,8 @@ export const TOKEN_HOLDERS = {
 export type TokenHolderName = keyof typeof TOKEN_HOLDERS;
 export const TOKEN_HOLDER_NAMES = Object.keys(TOKEN_HOLDERS) as readonly TokenHolderName[];
 
-export interface TokenOptions {
-  readonly deployer: Deployer;
+export interface TokenRotationOptions {
+  readonly deployer: TerraformDeployOperations;
   readonly say: (line: string) => void;
   /** Returns whether the legacy worker holds the worker lease, with the token that would be revoked. */
   readonly legacyHolds: () => Promise<boolean>;
@@ -94,7 +94,7 @@ export interface TokenOptions {
  */
 export async function planTokenRotation(
   names: readonly TokenHolderName[],
-  { deployer, say, legacyHolds, onOperatorToken }: TokenOptions,
+  { deployer, say, legacyHolds, onOperatorToken }: TokenRotationOptions,
 ): Promise<Steps> {
   if (names.includes("legacy-lease") && (await legacyHolds()))
     throw new Error(
@@ -114,7 +114,7 @@ export async function planTokenRotation(
         `so nothing was done${none.some(({ name }) => name === "legacy-lease") ? ": legacy is retired" : ""}`,
     );
   const stacks = [...new Set(holders.map(({ stack }) => stack))];
-  for (const stack of stacks) await requireDeployed(deployer, stack);
+  for (const stack of stacks) await requireNoUndeployedChanges(deployer, stack);
   return stacks.map((stack) => ({
     title: `replace the tokens of ${stack}`,
     async run() {
@@ -137,9 +137,9 @@ export async function planTokenRotation(
 export async function planCertificateRotation({
   deployer,
   say,
-}: Pick<TokenOptions, "deployer" | "say">): Promise<Steps> {
+}: Pick<TokenRotationOptions, "deployer" | "say">): Promise<Steps> {
   await deployer.synthesize();
-  await requireDeployed(deployer, "foundation");
+  await requireNoUndeployedChanges(deployer, "foundation");
   const keys = deployer.addresses("foundation", /\/pki\/.+-key$/).filter((address) => !/\.pki_ca-key/.test(address));
   const run = async (): Promise<void> => {
     await deployer.apply("foundation", { replace: keys });

@@ -2,16 +2,16 @@
 import { Command } from "commander";
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
-import { secretLocation, type SecretStore } from "../../systems/secret-store";
+import { secretDisplayPath, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
 import { SecretValueSource, type ValueSourceDependencies, type ValueSourceFlags } from "./value-source";
 import { describeSettingDifferences, initSecrets, readSecretInput } from "./init";
 import { createJobRestarter } from "./restarter";
-import type { Restarter } from "./rotate";
+import type { JobRestarter } from "./rotate";
 import { addRestartCommand, addRotateCommand } from "./rotate-command";
 import { readSecretPaths, computeSecretsState, type SecretsState } from "./state";
 import { secretsExitCode, formatSecretsState } from "./text";
@@ -20,13 +20,13 @@ export interface SecretsDependencies extends Omit<CommandIo, "readFile">, ValueS
   /** Opens the secret store. @default the environment's store */
   readonly store?: (connection: Connection) => SecretStore;
   /** Creates the client that restarts jobs. @default uses Nomad's API and Consul's health checks */
-  readonly restarter?: (connection: Connection) => Restarter;
+  readonly restarter?: (connection: Connection) => JobRestarter;
 }
 
 export function secretsCommand(environment: () => Environment, io: SecretsDependencies = {}): Command {
   const given = new SecretValueSource(io, io.variables ?? process.env);
   const { store: storeOf = openStore, restarter = createJobRestarter } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   const report = ({ env, printResult }: CommandContext, state: SecretsState): number => {
     const secrets = state.secrets.map(({ secret: { field, path, readers, origin }, ...rest }) => ({
       ...{ field, path, readers, origin },
@@ -108,14 +108,14 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
           const { state } = secrets.find((one) => one.secret.field === field)!;
           if (state === "present" && !flags.overwrite)
             throw new Error(
-              `${field} already exists in ${secretLocation(env, secret.path)}, and was not changed.\nFix: add --overwrite; its readers (${secret.readers.join(", ") || "an operator's commands"}) get the new value at their next start`,
+              `${field} already exists in ${secretDisplayPath(env, secret.path)}, and was not changed.\nFix: add --overwrite; its readers (${secret.readers.join(", ") || "an operator's commands"}) get the new value at their next start`,
             );
           const value = await given.value(field, flags);
           const written = await putSecrets(env, store, new Map([[secret, value]]));
           logError(`written: ${written.join(", ")}`);
           if (deletedPaths.has(secret.path))
             logError(
-              `${secretLocation(env, secret.path)} was deleted, so its new version has none of the earlier values.\n` +
+              `${secretDisplayPath(env, secret.path)} was deleted, so its new version has none of the earlier values.\n` +
                 `To make the earlier version readable again: ${deletedPaths.get(secret.path)}`,
             );
           return EXIT.ok;
@@ -129,7 +129,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
 }
 
 function openStore(connection: Connection): SecretStore {
-  return connection.secrets(`read, create and update ${secretLocation(connection.env, "*")}`);
+  return connection.secrets(`read, create and update ${secretDisplayPath(connection.env, "*")}`);
 }
 
 function requireSettableSecret(field: string): Secret {

@@ -129,7 +129,7 @@ export function extractSecrets(
  * Checks that a secret is really absent from a .env file before a new value is generated.
  * @throws Error if a similarly spelled key or an unparsable line may hold it
  */
-export function requireUnambiguouslyAbsent(
+export function requireSecretAbsentFromDotenv(
   { assignments, unparsedLines: strays }: Dotenv,
   file: string,
   field: string,

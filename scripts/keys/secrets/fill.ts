@@ -5,9 +5,14 @@ import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
 import { JOBS, jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { secretLocation, secretTokenVariable, type SecretStore, type StoredSecret } from "../../systems/secret-store";
-import { readSecretPaths, computeSecretsState, secretValuesByField, type PathReadResult } from "./state";
-import { requireDerivation, generateSecretValue } from "./values";
+import {
+  secretDisplayPath,
+  secretTokenVariable,
+  type SecretStore,
+  type StoredSecret,
+} from "../../systems/secret-store";
+import { readSecretPaths, computeSecretsState, secretValuesByField, type SecretPathReadResult } from "./state";
+import { requireSecretDerivationRule, generateSecretValue } from "./values";
 
 /**
  * Supplies the value of a missing secret.
@@ -16,7 +21,7 @@ import { requireDerivation, generateSecretValue } from "./values";
  */
 export type SecretReader = (secret: Secret, required: boolean) => Promise<string | undefined>;
 
-export interface FillResult {
+export interface FillSecretsResult {
   /** Fields that were written, in the order of the catalog. */
   readonly written: readonly string[];
   /** Paths that were created without fields, because job templates block until their path exists. */
@@ -28,7 +33,11 @@ export interface FillResult {
  * writes each path once.
  * @throws Error if the store refuses a write. Earlier writes remain, and repeating the command resumes
  */
-export async function fillMissingSecrets(env: Environment, store: SecretStore, ask: SecretReader): Promise<FillResult> {
+export async function fillMissingSecrets(
+  env: Environment,
+  store: SecretStore,
+  ask: SecretReader,
+): Promise<FillSecretsResult> {
   const paths = await readSecretPaths(store);
   const state = computeSecretsState(env, paths);
   refuseDeleted([...state.deletedPaths]);
@@ -47,7 +56,8 @@ export async function fillMissingSecrets(env: Environment, store: SecretStore, a
     if (value !== undefined) add(secret, value);
   }
   for (const { secret, required } of absent) {
-    const { of, make } = secret.origin === "derived" ? requireDerivation(secret) : { of: [], make: undefined };
+    const { of, make } =
+      secret.origin === "derived" ? requireSecretDerivationRule(secret) : { of: [], make: undefined };
     if (make && required && of.every((field) => values[field] !== undefined)) add(secret, make(env, values));
   }
   for (const path of state.missingPaths) if (!fresh.has(path)) fresh.set(path, {});
@@ -75,8 +85,11 @@ export async function putSecrets(
   const fresh: Record<string, string> = Object.fromEntries([...given].map(([{ field }, value]) => [field, value]));
   const values = { ...before, ...fresh };
   for (const secret of SECRETS)
-    if (secret.origin === "derived" && requireDerivation(secret).of.some((field) => Object.hasOwn(fresh, field)))
-      fresh[secret.field] = requireDerivation(secret).make(env, values);
+    if (
+      secret.origin === "derived" &&
+      requireSecretDerivationRule(secret).of.some((field) => Object.hasOwn(fresh, field))
+    )
+      fresh[secret.field] = requireSecretDerivationRule(secret).make(env, values);
   const written = SECRETS.filter(({ field }) => Object.hasOwn(fresh, field));
   const derivedOnly = (path: string): boolean =>
     written.some((secret) => secret.path === path) && ![...given.keys()].some((secret) => secret.path === path);
@@ -147,16 +160,16 @@ function refuseDeleted(deleted: readonly (readonly [path: string, undelete: stri
  * Returns the field that preserves the previous backup keys when BACKUP_KEY is replaced. The repository and its S3 copy
  * use the old key until the next backup run.
  */
-function previousBackupKeysField({ field }: Secret, at: PathReadResult): (readonly [string, string])[] {
+function previousBackupKeysField({ field }: Secret, at: SecretPathReadResult): (readonly [string, string])[] {
   const fields = at === undefined || at === "unreadable" ? {} : at.fields;
   if (field !== "BACKUP_KEY" || !fields.BACKUP_KEY) return [];
   const former = [fields.BACKUP_KEY, ...(fields[BACKUP_KEY_BEFORE]?.split("\n") ?? [])].filter((key) => key !== "");
   return [[BACKUP_KEY_BEFORE, former.slice(0, BACKUP_KEYS_KEPT).join("\n")]];
 }
 
-function requireReadable(env: Environment, path: string, at: PathReadResult): StoredSecret | undefined {
+function requireReadable(env: Environment, path: string, at: SecretPathReadResult): StoredSecret | undefined {
   if (at !== "unreadable") return at;
   throw new Error(
-    `the token in ${secretTokenVariable(env)} may not read ${secretLocation(env, path)}, so a write would lose its other fields; use a token that may read, create and update it`,
+    `the token in ${secretTokenVariable(env)} may not read ${secretDisplayPath(env, path)}, so a write would lose its other fields; use a token that may read, create and update it`,
   );
 }

@@ -3,10 +3,10 @@ import type { Environment } from "../../../environments/schema";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../systems/legacy/settings/report";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
-import { createKitCommand } from "../kit/status";
+import { kitCreateCommandLine } from "../kit/status";
 import {
   isImportableFromDotenv,
-  requireUnambiguouslyAbsent,
+  requireSecretAbsentFromDotenv,
   parseDotenv,
   extractSecrets,
   dotenvVariables,
@@ -61,7 +61,7 @@ export function createSecretReader({ file, values, dotenv, prompt }: SecretInput
     const { field, purpose, origin } = secret;
     if (values.has(field)) return values.get(field);
     if (dotenv && origin === "generated" && isImportableFromDotenv(secret))
-      requireUnambiguouslyAbsent(dotenv, file, field);
+      requireSecretAbsentFromDotenv(dotenv, file, field);
     if (!prompt || !required || origin === "generated") return undefined;
     return (await prompt(`${field} (${purpose}), or Enter to skip:`)).trim() || undefined;
   };
@@ -87,7 +87,7 @@ export async function initSecrets(
   if (written.includes("BACKUP_KEY"))
     log(
       `BACKUP_KEY encrypts every backup, and is only in ${name}. Keep a copy elsewhere, or the backups are lost with it: ` +
-        createKitCommand(env),
+        kitCreateCommandLine(env),
     );
   return computeSecretsState(env, await readSecretPaths(store));
 }

@@ -4,15 +4,15 @@ import { servicesOf } from "../../../contracts/identity";
 import { SYSTEM_JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
-import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
-import { commandHints } from "../../systems/connect";
+import { createCommandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
 import { evaluateJob } from "../../systems/nomad/dead-allocations";
 import { NomadOperator } from "../../systems/nomad/operator";
-import type { Restarter } from "./rotate";
+import type { JobRestarter } from "./rotate";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
 /** Timeout for a periodic job's run: long enough for a full backup and its repository check. */
@@ -21,11 +21,11 @@ const STOP_TIMEOUT = Duration.seconds(30);
 const POLL_INTERVAL = Duration.seconds(2);
 
 /** Creates a job restarter that uses the operator's tokens. @throws MissingCredential, or Error if the lab is down */
-export function createJobRestarter(connection: Connection): Restarter {
+export function createJobRestarter(connection: Connection): JobRestarter {
   const nomad = new NomadOperator(connection.nomad("operator"));
   const { addresses, token, transport } = connection.consul();
   const consul = new ConsulCluster(addresses, token, transport);
-  const lease = leaseAccess(connection);
+  const lease = createWorkerLeaseClients(connection);
   const clock = { now: () => performance.now(), wait: async (ms: number) => void (await pause(ms)) };
 
   const passing = (service: string) =>
@@ -78,7 +78,7 @@ export function createJobRestarter(connection: Connection): Restarter {
       if (status !== "complete")
         throw new Error(
           `${job} ${status === "failed" ? "failed" : `did not finish within ${PERIODIC_RUN_TIMEOUT}`} (${run}). ` +
-            `Its log: ${commandHints(connection.env).log(job)}; to run it again: nomad job periodic force ${job}`,
+            `Its log: ${createCommandHints(connection.env).log(job)}; to run it again: nomad job periodic force ${job}`,
         );
     },
     clock,

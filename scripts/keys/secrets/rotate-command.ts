@@ -2,25 +2,25 @@
 import type { Command } from "commander";
 import type { Secret } from "../../../contracts/secrets";
 import { JOBS, type JobName } from "../../../contracts/services";
-import type { ActionFactory } from "../../systems/command-context";
+import type { CommandActionFactory } from "../../systems/command-context";
 import { EXIT } from "../../command/exit-codes";
-import { claimOrConfirm, yesOption } from "../../procedure/open-claims";
+import { takeClaimOrConfirmSkip, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
-import { createKitCommand } from "../kit/status";
+import { kitCreateCommandLine } from "../kit/status";
 import { isImportableFromDotenv, parseDotenv, extractSecrets } from "./dotenv";
 import { inputDisplayName, type SecretValueSource } from "./value-source";
-import { restartJobs, requireRotatableSecrets, rotateSecrets, type Restarter } from "./rotate";
+import { restartJobs, requireRotatableSecrets, rotateSecrets, type JobRestarter } from "./rotate";
 
 export interface RotateDependencies {
   readonly given: SecretValueSource;
   readonly store: (connection: Connection) => SecretStore;
-  readonly restarter: (connection: Connection) => Restarter;
+  readonly restarter: (connection: Connection) => JobRestarter;
 }
 
 export function addRotateCommand(
   secrets: Command,
-  run: ActionFactory,
+  run: CommandActionFactory,
   { given, store, restarter }: RotateDependencies,
 ): void {
   secrets
@@ -29,7 +29,7 @@ export function addRotateCommand(
     .argument("<field...>", "for example API_TOKEN, or BINGX_API_KEY BINGX_SECRET_KEY together")
     .option("--file <path>", "read the new value of a single secret from a file; - is standard input")
     .option("--dotenv <path>", "read the new values from a file of KEY=value lines; - is standard input")
-    .addOption(yesOption())
+    .addOption(continueWithoutClaimOption())
     .addHelpText(
       "after",
       `\nGenerates what it can, and prompts without echo for the rest. The worker is restarted with a handover.
@@ -48,12 +48,12 @@ Exit status: 0 done, 2 refused or failed, ${EXIT.interrupted} interrupted.`,
           restarter: restarter(connection),
           given: values,
           say: logError,
-          claim: () => claimOrConfirm({ ...task, yes: flags.yes }, "restart"),
+          claim: () => takeClaimOrConfirmSkip({ ...task, yes: flags.yes }, "restart"),
         });
         logError(
           `done: ${restarted.length === 0 ? "no running job reads it" : `restarted ${restarted.join(", ")}`}${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads it at its next run`}`,
         );
-        logError(`create a new recovery kit: ${createKitCommand(env)}`);
+        logError(`create a new recovery kit: ${kitCreateCommandLine(env)}`);
         return EXIT.ok;
       }),
     );
@@ -107,14 +107,14 @@ async function createNewValueReader(
 
 export function addRestartCommand(
   secrets: Command,
-  run: ActionFactory,
-  restarter: (connection: Connection) => Restarter,
+  run: CommandActionFactory,
+  restarter: (connection: Connection) => JobRestarter,
 ): void {
   secrets
     .command("restart")
     .description("restart jobs to reload their secrets, after a put or an interrupted rotation")
     .argument("<job...>", "for example gvfx-api; the worker is restarted with a handover")
-    .addOption(yesOption())
+    .addOption(continueWithoutClaimOption())
     .action(
       run(async (task, jobs: readonly string[], { yes }: { readonly yes: boolean }) => {
         const { connection, logError } = task;
@@ -126,7 +126,7 @@ export function addRestartCommand(
         const restarted = await restartJobs(jobs as readonly JobName[], {
           restarter: restarter(connection),
           say: logError,
-          claim: () => claimOrConfirm({ ...task, yes }, "restart"),
+          claim: () => takeClaimOrConfirmSkip({ ...task, yes }, "restart"),
         });
         logError(
           restarted.length === 0

@@ -4,13 +4,13 @@ import { JOBS, jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { Interrupted } from "../../command/errors";
 import { pollUntil } from "../../command/poll";
-import { needsDowntime, RESTART_DOWNTIME } from "../../procedure/downtime";
+import { restartCausesDowntime, RESTART_DOWNTIME } from "../../procedure/downtime";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
 import { readSecretPaths, computeSecretsState } from "./state";
-import { requireDerivation, generateSecretValue } from "./values";
+import { requireSecretDerivationRule, generateSecretValue } from "./values";
 
 /** The status of one desired replica of a job. */
 export interface ReplicaStatus {
@@ -21,7 +21,7 @@ export interface ReplicaStatus {
 }
 
 /** The Nomad and Consul operations that a rolling restart needs. */
-export interface Restarter {
+export interface JobRestarter {
   /** Returns one entry per desired replica, healthy or not. Empty if the job is not deployed. */
   listReplicas(job: JobName): Promise<readonly ReplicaStatus[]>;
   /** Returns whether a run of a periodic job is in progress. */
@@ -78,7 +78,7 @@ const HEALTHY_WITHIN_MS = 180_000;
 const POLL_INTERVAL_MS = 1_000;
 
 export interface RestartOptions extends Pick<Procedure, "claim"> {
-  readonly restarter: Restarter;
+  readonly restarter: JobRestarter;
   readonly say: (line: string) => void;
 }
 
@@ -177,7 +177,7 @@ async function prepareValues(
   const following = SECRETS.filter(
     (other) =>
       other.origin === "derived" &&
-      requireDerivation(other).of.some((field) => secrets.some((secret) => secret.field === field)),
+      requireSecretDerivationRule(other).of.some((field) => secrets.some((secret) => secret.field === field)),
   );
   await requireHealthy(jobsReadingSecrets(env, [...secrets, ...following]), restarter);
 
@@ -198,7 +198,7 @@ function jobsReadingSecrets(env: Environment, secrets: readonly Secret[]): reado
  * Checks that every replica is healthy and no periodic run is in progress. Otherwise a restart could stop the last
  * healthy replica.
  */
-async function requireHealthy(jobs: readonly JobName[], restarter: Restarter): Promise<void> {
+async function requireHealthy(jobs: readonly JobName[], restarter: JobRestarter): Promise<void> {
   const unhealthy: string[] = [];
   for (const job of jobs.filter((one) => !PERIODIC_JOBS.includes(one)))
     if (!(await restarter.listReplicas(job)).every(({ healthy: well }) => well)) unhealthy.push(job);
@@ -256,7 +256,7 @@ class RollingRestart {
     return this.replicas.map(({ job, id, round, count }) => ({
       id,
       title: `restart ${job}`,
-      downtime: needsDowntime(job) ? { reason: `restart ${job}`, atMost: RESTART_DOWNTIME } : undefined,
+      downtime: restartCausesDowntime(job) ? { reason: `restart ${job}`, atMost: RESTART_DOWNTIME } : undefined,
       async run() {
         const isWorker = job === JOBS.worker;
         const took = await (isWorker
@@ -297,7 +297,7 @@ class RollingRestart {
   }
 }
 
-async function replaceReplica(job: JobName, id: string, count: number, restarter: Restarter): Promise<number> {
+async function replaceReplica(job: JobName, id: string, count: number, restarter: JobRestarter): Promise<number> {
   return actAndWait(
     restarter,
     `${job} has fewer healthy replicas than before`,
@@ -312,7 +312,7 @@ async function replaceReplica(job: JobName, id: string, count: number, restarter
 /**
  * Restarts a worker replica. If that replica held the worker lease, waits until its replacement has acquired the lease.
  */
-async function handOverWorker(id: string, count: number, restarter: Restarter): Promise<number> {
+async function handOverWorker(id: string, count: number, restarter: JobRestarter): Promise<number> {
   const held = (await restarter.leaseHolder()) === id;
   return actAndWait(
     restarter,
@@ -332,7 +332,7 @@ async function handOverWorker(id: string, count: number, restarter: Restarter): 
 
 /** Runs `act`, waits until `done` returns true, and returns the elapsed milliseconds. */
 async function actAndWait(
-  { clock }: Restarter,
+  { clock }: JobRestarter,
   problem: string,
   act: () => Promise<void>,
   done: () => Promise<boolean>,

@@ -6,18 +6,18 @@ import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsAlertToken } from "../../../runtime/guardian/alert-destination";
-import { SecretDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
-import { requireDerivation } from "./values";
+import { SecretAccessDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
+import { requireSecretDerivationRule } from "./values";
 
 /**
  * Status of a secret in the store. "stale": it was derived from a secret that has since changed. "unreadable": the
  * token lacks read access.
  */
-export type FieldState = "present" | "missing" | "stale" | "unreadable";
+export type SecretFieldStatus = "present" | "missing" | "stale" | "unreadable";
 
 export interface SecretState {
   readonly secret: Secret;
-  readonly state: FieldState;
+  readonly state: SecretFieldStatus;
   /** Whether a job or an operator's command needs this secret in this environment. */
   readonly required: boolean;
 }
@@ -48,20 +48,20 @@ function secretsRequiredByFeatures(env: Environment): ReadonlySet<string> {
  * Result of reading a secret path: its contents, undefined if it does not exist, or "unreadable" if the token lacks
  * access.
  */
-export type PathReadResult = StoredSecret | undefined | "unreadable";
+export type SecretPathReadResult = StoredSecret | undefined | "unreadable";
 
-const isMissingOrDeleted = (at: PathReadResult): boolean =>
+const isMissingOrDeleted = (at: SecretPathReadResult): boolean =>
   at === undefined || (at !== "unreadable" && at.deleted === true);
 
 /** Reads every path in the secret catalog from the store. */
-export async function readSecretPaths(store: SecretStore): Promise<ReadonlyMap<string, PathReadResult>> {
+export async function readSecretPaths(store: SecretStore): Promise<ReadonlyMap<string, SecretPathReadResult>> {
   const paths = [...new Set(SECRETS.map(({ path }) => path))].sort();
   const read = await Promise.all(
-    paths.map(async (path): Promise<readonly [string, PathReadResult]> => {
+    paths.map(async (path): Promise<readonly [string, SecretPathReadResult]> => {
       try {
         return [path, await store.read(path)];
       } catch (error) {
-        if (error instanceof SecretDenied) return [path, "unreadable"];
+        if (error instanceof SecretAccessDenied) return [path, "unreadable"];
         throw error;
       }
     }),
@@ -69,16 +69,16 @@ export async function readSecretPaths(store: SecretStore): Promise<ReadonlyMap<s
   return new Map(read);
 }
 
-export function computeSecretsState(env: Environment, paths: ReadonlyMap<string, PathReadResult>): SecretsState {
+export function computeSecretsState(env: Environment, paths: ReadonlyMap<string, SecretPathReadResult>): SecretsState {
   const needed = secretsRequiredByFeatures(env);
   const values = secretValuesByField(paths);
-  const fieldState = (secret: Secret): FieldState => {
+  const fieldState = (secret: Secret): SecretFieldStatus => {
     const at = paths.get(secret.path);
     if (at === "unreadable") return "unreadable";
     const value = at?.fields[secret.field];
     if (value === undefined || value === "") return "missing";
     if (secret.origin !== "derived") return "present";
-    const { of, fits } = requireDerivation(secret);
+    const { of, fits } = requireSecretDerivationRule(secret);
     return of.some((field) => values[field] === undefined) || fits(value, env, values) ? "present" : "stale";
   };
   return {
@@ -105,7 +105,9 @@ export function computeSecretsState(env: Environment, paths: ReadonlyMap<string,
 }
 
 /** Returns the readable, non-empty secret values by field. */
-export function secretValuesByField(paths: ReadonlyMap<string, PathReadResult>): Readonly<Record<string, string>> {
+export function secretValuesByField(
+  paths: ReadonlyMap<string, SecretPathReadResult>,
+): Readonly<Record<string, string>> {
   return Object.fromEntries(
     SECRETS.flatMap(({ path, field }) => {
       const at = paths.get(path);

@@ -1,6 +1,6 @@
 /** Formats the report of missing secrets. It never includes a value. */
 import { pluralize } from "../../command/format";
-import { secretLocation, secretStoreName, type StoreSettings } from "../../systems/secret-store";
+import { secretDisplayPath, secretStoreName, type SecretStoreSettings } from "../../systems/secret-store";
 import { missingSecretsByJob, type SecretsState, type SecretState } from "./state";
 
 const STATE_LABELS = {
@@ -29,9 +29,9 @@ function fixCommand({ secret: { field, path, origin } }: SecretState, { deletedP
   return deletedPaths.get(path) ?? (origin === "operator" ? `gvfx secrets put ${field}` : "gvfx secrets init");
 }
 
-export function formatSecretsState(env: StoreSettings, state: SecretsState): string {
+export function formatSecretsState(env: SecretStoreSettings, state: SecretsState): string {
   const line = (one: SecretState): string =>
-    `    ${one.secret.field.padEnd(24)} ${secretLocation(env, one.secret.path).padEnd(30)} ${STATE_LABELS[one.state]}${one.state === "unreadable" ? "" : `: ${fixCommand(one, state)}`}`;
+    `    ${one.secret.field.padEnd(24)} ${secretDisplayPath(env, one.secret.path).padEnd(30)} ${STATE_LABELS[one.state]}${one.state === "unreadable" ? "" : `: ${fixCommand(one, state)}`}`;
   const toCreate = state.missingPaths.filter((path) => !state.deletedPaths.has(path));
   const needs = missingSecretsByJob(state);
   const there = state.secrets.filter((secret) => secret.state === "present").length;
@@ -48,11 +48,11 @@ export function formatSecretsState(env: StoreSettings, state: SecretsState): str
     ...(toCreate.length > 0
       ? [
           `  jobs wait until ${env.vault ? "Vault" : "Nomad"} has ${toCreate.length === 1 ? "this path" : "these paths"}, ` +
-            `which may be empty: ${toCreate.map((path) => secretLocation(env, path)).join(", ")}; create them: gvfx secrets init`,
+            `which may be empty: ${toCreate.map((path) => secretDisplayPath(env, path)).join(", ")}; create them: gvfx secrets init`,
         ]
       : []),
     ...[...state.deletedPaths.keys()].map(
-      (path) => `  ${secretLocation(env, path)} is deleted and can be restored; its readers wait for it`,
+      (path) => `  ${secretDisplayPath(env, path)} is deleted and can be restored; its readers wait for it`,
     ),
     `${there} of ${pluralize(state.secrets.length, "secret")} are in ${secretStoreName(env)}; ` +
       (secretsExitCode(state) === 0

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import password from "@inquirer/password";
 import { decoded } from "../../../contracts/text-file";
 import { readStandardInput } from "../../command/standard-input";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
 
 export interface ValueSourceDependencies {
@@ -31,7 +31,7 @@ export class SecretValueSource {
   private readonly readInput: () => string;
   private readonly otherVault: (address: string) => Pick<VaultClient, "readFields">;
 
-  constructor(io: ValueSourceDependencies, variables: Variables) {
+  constructor(io: ValueSourceDependencies, variables: ProcessEnvVariables) {
     this.readFile = io.readFile ?? ((path) => decoded(readFileSync(path)));
     this.readInput = io.readInput ?? (() => decoded(readStandardInput()));
     this.otherVault = io.otherVault ?? ((address) => createSourceVaultClient(address, variables, this.readFile));
@@ -96,7 +96,7 @@ export function inputDisplayName(path: string): string {
 
 function createSourceVaultClient(
   address: string,
-  variables: Variables,
+  variables: ProcessEnvVariables,
   readFile: (path: string) => string,
 ): VaultClient {
   const [token, ca] = [variables.SOURCE_VAULT_TOKEN?.trim(), variables.SOURCE_VAULT_CACERT?.trim()];

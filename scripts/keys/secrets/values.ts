@@ -52,7 +52,7 @@ const DERIVATIONS: Readonly<Record<string, Derivation>> = {
 };
 
 /** Returns the rule that computes a derived secret. @throws Error if none is defined */
-export function requireDerivation({ field }: Pick<Secret, "field">): Derivation {
+export function requireSecretDerivationRule({ field }: Pick<Secret, "field">): Derivation {
   const derivation = DERIVATIONS[field];
   if (!derivation)
     throw new Error(

@@ -5,34 +5,34 @@ import { containerAddress } from "../../../constructs/lab/names";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
 import { readLabAccess } from "../../systems/lab/credentials";
-import { Engine } from "../../systems/docker";
-import { labMachines } from "../../systems/lab/machines";
-import { labClients } from "../../systems/lab/clients";
+import { DockerClient } from "../../systems/docker";
+import { listLabMachines } from "../../systems/lab/machines";
+import { createLabClients } from "../../systems/lab/clients";
 import {
   FAULT_ACTIONS,
   FaultInjector,
   DEFAULT_PACKET_DELAY,
   type FaultAction,
-  type JobControl,
+  type NomadJobOperations,
 } from "./fault-injector";
 import { describeFaultRecord } from "./ledger";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "./targets";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseDuration } from "../../command/options";
 import { EXIT } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
-export interface BreakDependencies extends CommandIo {
+export interface BreakCommandDependencies extends CommandIo {
   /** Creates the fault injector. @default uses the local Docker daemon */
   readonly breaker?: (env: Environment, lab: Lab) => FaultInjector;
 }
 
 /** Creates a fault injector for the local lab. */
-export function createLabFaultInjector(env: Environment, lab: Lab, engine = new Engine()): FaultInjector {
+export function createLabFaultInjector(env: Environment, lab: Lab, engine = new DockerClient()): FaultInjector {
   return new FaultInjector({
     engine,
-    machines: labMachines(env, lab),
+    machines: listLabMachines(env, lab),
     network: lab.network.name,
     toolImage: lab.images.node,
     jobs: createJobControl(env, lab),
@@ -46,9 +46,9 @@ export function createLabFaultInjector(env: Environment, lab: Lab, engine = new 
  * Returns the Nomad operations for injecting faults into jobs. They connect on first use, so that machine faults can be
  * injected while Nomad is down.
  */
-function createJobControl(env: Environment, lab: Lab): JobControl {
+function createJobControl(env: Environment, lab: Lab): NomadJobOperations {
   const nomad = () => {
-    const client = labClients(env, lab, readLabAccess(env)).nomad;
+    const client = createLabClients(env, lab, readLabAccess(env)).nomad;
     if (!client) throw new Error("Nomad is not deployed, so no job can be found; bring the lab up with: npm run lab");
     return client;
   };
@@ -58,7 +58,11 @@ function createJobControl(env: Environment, lab: Lab): JobControl {
   };
 }
 
-export function registerBreak(lab: Command, environment: () => Environment, io: BreakDependencies = {}): void {
+export function registerBreakCommand(
+  lab: Command,
+  environment: () => Environment,
+  io: BreakCommandDependencies = {},
+): void {
   const { breaker = createLabFaultInjector } = io;
   lab
     .command("break")
@@ -78,7 +82,7 @@ export function registerBreak(lab: Command, environment: () => Environment, io: 
     )
     .addHelpText("after", EXAMPLES)
     .action(
-      createActionFactory(environment, io, { interrupt: {} })(
+      createCommandActionFactory(environment, io, { interrupt: {} })(
         async (
           { env, write, signal },
           action: FaultAction,
@@ -103,9 +107,13 @@ export function registerBreak(lab: Command, environment: () => Environment, io: 
     );
 }
 
-export function registerHeal(lab: Command, environment: () => Environment, io: BreakDependencies = {}): void {
+export function registerHealCommand(
+  lab: Command,
+  environment: () => Environment,
+  io: BreakCommandDependencies = {},
+): void {
   const { breaker = createLabFaultInjector } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   lab
     .command("heal")
     .description("revert all injected faults, or those of the named targets")

@@ -1,29 +1,29 @@
 /** Injects faults into the lab and reverts them. Active faults are recorded in the fault ledger. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
-import { nomadServers, type Machine } from "../../systems/lab/machines";
+import { filterNomadServers, type Machine } from "../../systems/lab/machines";
 import type { ContainerNetwork } from "../../systems/docker";
 import type { NomadAllocation } from "../../systems/nomad/client";
 import { runningTasks, type RunningTask } from "../../health/inside/tasks";
 import { groupBy } from "../../command/collections";
-import { FAULTS, FaultLedger, isSameFault, type FaultRecord, type Fault } from "./ledger";
+import { PERSISTENT_FAULTS, FaultLedger, isSameFault, type FaultRecord, type PersistentFault } from "./ledger";
 import { isMembershipFault, MEMBERSHIP_FAULT_SCRIPTS, type MembershipFault } from "./tailnet-membership";
-import { NetworkNamespaces, type NetworkNamespacesProps } from "./namespaces";
+import { NetworkNamespaceRunner, type NetworkNamespaceRunnerProps } from "./namespaces";
 import {
-  CLUSTER_BLOCK_CHAINS,
-  blockClusterPortsScript,
+  CLUSTER_BLOCK_IPTABLES_CHAINS,
+  buildBlockClusterPortsScript,
   MAX_PACKET_BYTES,
-  PARTITION_CHAIN,
-  partitionScript,
-  QUORUM_CHAIN,
-  blockNomadPeersScript,
-  RELAY_CHAIN,
-  forceRelayScript,
-  addDelayScript,
-  MTU_BLACK_HOLE_CHAIN,
-  dropLargePacketsScript,
-  removeChainScript,
-  removeDelayScript,
+  PARTITION_IPTABLES_CHAIN,
+  buildPartitionScript,
+  QUORUM_LOSS_IPTABLES_CHAIN,
+  buildBlockNomadPeersScript,
+  FORCE_RELAY_IPTABLES_CHAIN,
+  buildForceRelayScript,
+  buildAddDelayScript,
+  MTU_BLACK_HOLE_IPTABLES_CHAIN,
+  buildDropLargePacketsScript,
+  buildRemoveChainScript,
+  buildRemoveDelayScript,
 } from "./network";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET, resolveFaultTargets, type FaultTarget } from "./targets";
 
@@ -47,15 +47,15 @@ export const FAULT_ACTIONS = [
 export type FaultAction = (typeof FAULT_ACTIONS)[number];
 
 /** The Nomad operations needed to inject a fault into a job. */
-export interface JobControl {
+export interface NomadJobOperations {
   readonly allocations: () => Promise<readonly NomadAllocation[]>;
   readonly restartAllocation: (id: string) => Promise<void>;
 }
 
-export interface FaultInjectorProps extends NetworkNamespacesProps {
+export interface FaultInjectorProps extends NetworkNamespaceRunnerProps {
   readonly machines: readonly Machine[];
   /** Access to Nomad jobs. Undefined until Nomad is deployed; faults can then target only machines. */
-  readonly jobs: JobControl | undefined;
+  readonly jobs: NomadJobOperations | undefined;
   /**
    * Addresses of the container through which this machine joins the lab's tailnet.
    * @default none: this machine connects through the container network's gateway
@@ -65,7 +65,7 @@ export interface FaultInjectorProps extends NetworkNamespacesProps {
   readonly ledger?: FaultLedger;
 }
 
-export interface BreakOptions {
+export interface FaultInjectionOptions {
   /** Packet delay added by the `slow` action. @default 200 ms */
   readonly delay?: Duration;
   /** Time at which the fault is planned to end. It is only recorded and displayed. */
@@ -90,10 +90,10 @@ interface Injection {
 
 export class FaultInjector {
   readonly ledger: FaultLedger;
-  private readonly namespaces: NetworkNamespaces;
+  private readonly namespaces: NetworkNamespaceRunner;
 
   constructor(private readonly props: FaultInjectorProps) {
-    this.namespaces = new NetworkNamespaces(props);
+    this.namespaces = new NetworkNamespaceRunner(props);
     this.ledger = props.ledger ?? new FaultLedger();
   }
 
@@ -105,7 +105,7 @@ export class FaultInjector {
   async break(
     action: FaultAction,
     names: readonly string[],
-    options: BreakOptions = {},
+    options: FaultInjectionOptions = {},
     report: (line: string) => void = () => undefined,
   ): Promise<FaultRecord[]> {
     const group = (target: FaultTarget): string | undefined =>
@@ -172,7 +172,9 @@ export class FaultInjector {
     const results = await Promise.allSettled(
       [...byContainer.values()].map(async (list) => {
         // A machine must be running before faults inside it can be reverted.
-        for (const entry of [...list].sort((a, b) => FAULTS.indexOf(a.fault) - FAULTS.indexOf(b.fault))) {
+        for (const entry of [...list].sort(
+          (a, b) => PERSISTENT_FAULTS.indexOf(a.fault) - PERSISTENT_FAULTS.indexOf(b.fault),
+        )) {
           await this.undo(entry);
           await this.ledger.remove(entry);
           report(`${entry.name}: ${HEALED_MESSAGES[entry.fault]}`);
@@ -190,14 +192,18 @@ export class FaultInjector {
   }
 
   private serverNames(): string[] {
-    return nomadServers(this.props.machines).map(({ name }) => name);
+    return filterNomadServers(this.props.machines).map(({ name }) => name);
   }
 
   private machineName(container: string): string {
     return this.props.machines.find((machine) => machine.container === container)?.name ?? container;
   }
 
-  private async planInjections(action: FaultAction, target: FaultTarget, options: BreakOptions): Promise<Injection[]> {
+  private async planInjections(
+    action: FaultAction,
+    target: FaultTarget,
+    options: FaultInjectionOptions,
+  ): Promise<Injection[]> {
     if (target.kind === "machine") return [this.planMachineInjection(action, target.machine, options)];
     if (target.kind === "job") return this.planJobInjections(action, target.name, options);
     if (action !== "partition")
@@ -205,7 +211,7 @@ export class FaultInjector {
         `${NOMAD_SERVERS_TARGET} can only be partitioned (from each other, so there is no quorum): ` +
           `the servers share their machines with clients and tasks. Machines: ${action} ${this.serverNames().join(" ")}`,
       );
-    const servers = nomadServers(this.props.machines);
+    const servers = filterNomadServers(this.props.machines);
     return servers.map((machine) =>
       this.lastingInjection(
         "quorum",
@@ -216,7 +222,7 @@ export class FaultInjector {
         async () => {
           const peers = servers.filter((other) => other !== machine).map(({ address }) => address);
           await this.namespaces.run(machine.container, (network) =>
-            blockNomadPeersScript(this.tailnet(machine, network), peers),
+            buildBlockNomadPeersScript(this.tailnet(machine, network), peers),
           );
         },
         NOMAD_SERVERS_TARGET,
@@ -224,7 +230,7 @@ export class FaultInjector {
     );
   }
 
-  private planMachineInjection(action: FaultAction, machine: Machine, options: BreakOptions): Injection {
+  private planMachineInjection(action: FaultAction, machine: Machine, options: FaultInjectionOptions): Injection {
     const { name, container, role } = machine;
     const { engine } = this.props;
     const agent = action.endsWith("-nomad")
@@ -242,7 +248,7 @@ export class FaultInjector {
       (verb: string, ...args: string[]) =>
       async (): Promise<void> =>
         void (await engine.text([verb, container, ...args]));
-    const lasting = (fault: Fault, title: string, act: () => Promise<void>): Injection =>
+    const lasting = (fault: PersistentFault, title: string, act: () => Promise<void>): Injection =>
       this.lastingInjection(fault, name, container, options, `${name}: ${title}`, act);
     switch (action) {
       case "restart":
@@ -256,18 +262,22 @@ export class FaultInjector {
       case "partition":
         return lasting(action, "cut off from the network", () =>
           this.namespaces.run(container, (network) =>
-            partitionScript(this.props.operator ? { ...network, gateway: this.props.operator.container } : network),
+            buildPartitionScript(
+              this.props.operator ? { ...network, gateway: this.props.operator.container } : network,
+            ),
           ),
         );
       case "cut-consul":
         return lasting(action, "cut off from Consul", () =>
           this.namespaces.run(container, (network) =>
-            blockClusterPortsScript(this.tailnet(machine, network), "consul"),
+            buildBlockClusterPortsScript(this.tailnet(machine, network), "consul"),
           ),
         );
       case "cut-nomad":
         return lasting(action, "cut off from Nomad", () =>
-          this.namespaces.run(container, (network) => blockClusterPortsScript(this.tailnet(machine, network), "nomad")),
+          this.namespaces.run(container, (network) =>
+            buildBlockClusterPortsScript(this.tailnet(machine, network), "nomad"),
+          ),
         );
       case "crash-consul":
       case "crash-engine":
@@ -281,7 +291,7 @@ export class FaultInjector {
       case "relay-only":
       case "small-packets": {
         this.requireControlContainer(action);
-        const script = action === "relay-only" ? forceRelayScript : dropLargePacketsScript;
+        const script = action === "relay-only" ? buildForceRelayScript : buildDropLargePacketsScript;
         return lasting(action, TAILNET_FAULT_MESSAGES[action], () => this.namespaces.run(container, script));
       }
       case "expire-key":
@@ -291,7 +301,7 @@ export class FaultInjector {
       case "slow": {
         const delay = options.delay ?? DEFAULT_PACKET_DELAY;
         return lasting(action, `slowed by ${delay}`, () =>
-          this.namespaces.run(container, (network) => addDelayScript(network, delay)),
+          this.namespaces.run(container, (network) => buildAddDelayScript(network, delay)),
         );
       }
     }
@@ -339,7 +349,11 @@ export class FaultInjector {
     }
   }
 
-  private async planJobInjections(action: FaultAction, job: string, options: BreakOptions): Promise<Injection[]> {
+  private async planJobInjections(
+    action: FaultAction,
+    job: string,
+    options: FaultInjectionOptions,
+  ): Promise<Injection[]> {
     const { jobs, engine, machines } = this.props;
     if (action === "stop" || action === "partition" || action === "slow")
       throw new Error(
@@ -378,10 +392,10 @@ export class FaultInjector {
   }
 
   private lastingInjection(
-    fault: Fault,
+    fault: PersistentFault,
     name: string,
     container: string,
-    { until }: BreakOptions,
+    { until }: FaultInjectionOptions,
     title: string,
     act: () => Promise<void>,
     group?: string,
@@ -431,7 +445,7 @@ export class FaultInjector {
       else
         await this.namespaces.run(
           container,
-          fault === "slow" ? removeDelayScript : () => removeChainScript(CHAIN_BY_FAULT[fault]),
+          fault === "slow" ? buildRemoveDelayScript : () => buildRemoveChainScript(CHAIN_BY_FAULT[fault]),
         );
     }
   }
@@ -455,14 +469,14 @@ const TAILNET_FAULT_MESSAGES = {
 const isCrashFault = (fault: string): fault is keyof typeof UNITS_BY_CRASH_FAULT =>
   Object.hasOwn(UNITS_BY_CRASH_FAULT, fault);
 const CHAIN_BY_FAULT = {
-  partition: PARTITION_CHAIN,
-  quorum: QUORUM_CHAIN,
-  "cut-consul": CLUSTER_BLOCK_CHAINS.consul,
-  "cut-nomad": CLUSTER_BLOCK_CHAINS.nomad,
-  "relay-only": RELAY_CHAIN,
-  "small-packets": MTU_BLACK_HOLE_CHAIN,
+  partition: PARTITION_IPTABLES_CHAIN,
+  quorum: QUORUM_LOSS_IPTABLES_CHAIN,
+  "cut-consul": CLUSTER_BLOCK_IPTABLES_CHAINS.consul,
+  "cut-nomad": CLUSTER_BLOCK_IPTABLES_CHAINS.nomad,
+  "relay-only": FORCE_RELAY_IPTABLES_CHAIN,
+  "small-packets": MTU_BLACK_HOLE_IPTABLES_CHAIN,
 } as const;
-const HEALED_MESSAGES: Readonly<Record<Fault, string>> = {
+const HEALED_MESSAGES: Readonly<Record<PersistentFault, string>> = {
   stop: "started",
   kill: "started",
   pause: "resumed",

@@ -12,7 +12,7 @@ import { replaceFile } from "../../systems/replace-file";
 import { MAX_PACKET_BYTES } from "./network";
 
 /** Faults that last until they are healed, in the order in which they must be healed. */
-export const FAULTS = [
+export const PERSISTENT_FAULTS = [
   "stop",
   "kill",
   "pause",
@@ -30,10 +30,10 @@ export const FAULTS = [
   "crash-nomad",
   "task-pause",
 ] as const;
-export type Fault = (typeof FAULTS)[number];
+export type PersistentFault = (typeof PERSISTENT_FAULTS)[number];
 
 const faultRecordSchema = z.object({
-  fault: z.enum(FAULTS),
+  fault: z.enum(PERSISTENT_FAULTS),
   /** Name of the affected machine or job. */
   name: z.string(),
   /**
@@ -108,7 +108,7 @@ export function isSameFault(a: FaultRecord, b: FaultRecord): boolean {
 
 /** Describes a fault for display, such as "server-1 is paused since 21:03:10". */
 export function describeFaultRecord({ fault, name, container, within, since, until }: FaultRecord): string {
-  const state: Readonly<Record<Fault, string>> = {
+  const state: Readonly<Record<PersistentFault, string>> = {
     stop: "is stopped",
     kill: "is down (killed)",
     pause: "is paused",

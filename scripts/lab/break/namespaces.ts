@@ -1,22 +1,22 @@
 /** Runs scripts in a container's network namespace from a sidecar container, because most images lack iptables. */
-import { EngineError, type ContainerNetwork, type Engine } from "../../systems/docker";
-import { lacksNetem } from "./network";
+import { DockerError, type ContainerNetwork, type DockerClient } from "../../systems/docker";
+import { isNetemMissingError } from "./network";
 
-export interface NetworkNamespacesProps {
-  readonly engine: Engine;
+export interface NetworkNamespaceRunnerProps {
+  readonly engine: DockerClient;
   /** Name of the lab's network. */
   readonly network: string;
   /** Image that provides iptables, ip and tc. The lab uses its node image. */
   readonly toolImage: string;
 }
 
-export class NetworkNamespaces {
-  constructor(private readonly props: NetworkNamespacesProps) {}
+export class NetworkNamespaceRunner {
+  constructor(private readonly props: NetworkNamespaceRunnerProps) {}
 
   /**
    * Runs a script in a container's network namespace.
    * @param script builds the script from the container's address in the lab's network
-   * @throws EngineError when the container is not running, or the script fails
+   * @throws DockerError when the container is not running, or the script fails
    */
   async run(container: string, script: (network: ContainerNetwork) => string): Promise<void> {
     const { engine, toolImage } = this.props;
@@ -38,39 +38,39 @@ export class NetworkNamespaces {
         text,
       ]);
     } catch (error) {
-      if (!(error instanceof EngineError)) throw error;
-      if (lacksNetem(error.message))
-        throw new EngineError(
+      if (!(error instanceof DockerError)) throw error;
+      if (isNetemMissingError(error.message))
+        throw new DockerError(
           "failed",
           "the Docker host's kernel cannot delay packets (it has no sch_netem), and nothing was changed. " +
             "On Linux: sudo modprobe sch_netem, where the distribution has it. " +
             "Otherwise rehearse with pause or partition",
         );
       if (/No such image|Unable to find image|image not known/i.test(error.message))
-        throw new EngineError(
+        throw new DockerError(
           "failed",
           `the image ${toolImage}, whose iptables and tc are used, is not in the Docker daemon; build it with: node scripts/lab/images.mjs node`,
         );
-      throw new EngineError(error.reason, `${container}: ${error.message.replace(/^docker run.*? failed: /s, "")}`);
+      throw new DockerError(error.reason, `${container}: ${error.message.replace(/^docker run.*? failed: /s, "")}`);
     }
   }
 
   private async networkOf(container: string): Promise<ContainerNetwork> {
     const [state] = await this.props.engine.inspect([container]);
     if (!state)
-      throw new EngineError(
+      throw new DockerError(
         "no-container",
         `there is no container ${container}: the lab is not up; start it with: npm run lab`,
       );
     if (!state.running)
-      throw new EngineError(
+      throw new DockerError(
         "no-container",
         `${container} is not running, so it has no network to change; start it first, by healing it or with: docker start ${container}`,
       );
     if (state.networkOf) return this.networkOf(state.networkOf);
     const network = state.networks.find(({ name }) => name === this.props.network);
     if (!network?.address)
-      throw new EngineError(
+      throw new DockerError(
         "failed",
         `${container} is not in the network ${this.props.network}; recreate the lab with: npm run gvfx -- lab down && npm run lab`,
       );

@@ -7,13 +7,13 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { ContainerNetwork } from "../../systems/docker";
 
 /** iptables chain that isolates a machine from the lab's network. */
-export const PARTITION_CHAIN = "GVFX-PARTITION";
+export const PARTITION_IPTABLES_CHAIN = "GVFX-PARTITION";
 /** iptables chain that isolates a Nomad server from the other servers. */
-export const QUORUM_CHAIN = "GVFX-QUORUM";
+export const QUORUM_LOSS_IPTABLES_CHAIN = "GVFX-QUORUM";
 
 /** iptables chains that block only a machine's Consul traffic, or only its Nomad traffic. */
-export const CLUSTER_BLOCK_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
-export type BlockedCluster = keyof typeof CLUSTER_BLOCK_CHAINS;
+export const CLUSTER_BLOCK_IPTABLES_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
+export type BlockedCluster = keyof typeof CLUSTER_BLOCK_IPTABLES_CHAINS;
 /** Port ranges to block: Consul's RPC, gossip, HTTP and gRPC; Nomad's HTTP, RPC and gossip. */
 const BLOCKED_PORT_RANGES: Readonly<Record<BlockedCluster, readonly string[]>> = {
   consul: ["8300:8302", "8500:8503"],
@@ -21,9 +21,9 @@ const BLOCKED_PORT_RANGES: Readonly<Record<BlockedCluster, readonly string[]>> =
 };
 
 /** iptables chain that forces traffic between peers through the tailnet's relay, as a strict firewall would. */
-export const RELAY_CHAIN = "GVFX-RELAY";
+export const FORCE_RELAY_IPTABLES_CHAIN = "GVFX-RELAY";
 /** iptables chain that silently drops large packets, simulating a path MTU black hole. */
-export const MTU_BLACK_HOLE_CHAIN = "GVFX-SMALL";
+export const MTU_BLACK_HOLE_IPTABLES_CHAIN = "GVFX-SMALL";
 /**
  * Packets above this size in bytes are dropped. A full WireGuard packet in a tailnet has 1,340 bytes; handshakes still
  * pass.
@@ -38,9 +38,9 @@ const NETEM_MISSING = "gvfx: no netem";
  * Returns a script that drops a machine's traffic to and from the lab's network. Local traffic still passes, as does
  * traffic with the Docker network's gateway, through which the operator reaches published ports.
  */
-export function partitionScript({ address, prefixLength, gateway }: ContainerNetwork): string {
+export function buildPartitionScript({ address, prefixLength, gateway }: ContainerNetwork): string {
   const subnet = `${address}/${prefixLength}`;
-  return installChainScript(PARTITION_CHAIN, subnet, [
+  return installChainScript(PARTITION_IPTABLES_CHAIN, subnet, [
     `-s ${gateway} -j RETURN`,
     `-d ${gateway} -j RETURN`,
     `-i "$device" -s ${subnet} -j DROP`,
@@ -52,10 +52,13 @@ export function partitionScript({ address, prefixLength, gateway }: ContainerNet
  * Returns a script that drops RPC and gossip between Nomad servers. Other traffic, including that of the Nomad clients
  * on the same machines, is unaffected.
  */
-export function blockNomadPeersScript({ address, prefixLength }: ContainerNetwork, peers: readonly string[]): string {
+export function buildBlockNomadPeersScript(
+  { address, prefixLength }: ContainerNetwork,
+  peers: readonly string[],
+): string {
   const ports = `${CLUSTER_PORTS.nomadRpc}:${CLUSTER_PORTS.nomadSerf}`;
   return installChainScript(
-    QUORUM_CHAIN,
+    QUORUM_LOSS_IPTABLES_CHAIN,
     `${address}/${prefixLength}`,
     peers.flatMap((peer) =>
       ["tcp", "udp"].flatMap((protocol) =>
@@ -72,11 +75,11 @@ export function blockNomadPeersScript({ address, prefixLength }: ContainerNetwor
  * Returns a script that drops traffic with other machines on the Consul or Nomad ports. Local programs still reach the
  * agent, and the operator still reaches published ports.
  */
-export function blockClusterPortsScript(
+export function buildBlockClusterPortsScript(
   { address, prefixLength, gateway }: ContainerNetwork,
   cluster: BlockedCluster,
 ): string {
-  return installChainScript(CLUSTER_BLOCK_CHAINS[cluster], `${address}/${prefixLength}`, [
+  return installChainScript(CLUSTER_BLOCK_IPTABLES_CHAINS[cluster], `${address}/${prefixLength}`, [
     `-s ${gateway} -j RETURN`,
     `-d ${gateway} -j RETURN`,
     ...BLOCKED_PORT_RANGES[cluster].flatMap((ports) =>
@@ -94,16 +97,16 @@ export function blockClusterPortsScript(
  * Returns a script that forces tailnet traffic through the relay, which uses TCP, by dropping direct UDP traffic
  * between peers.
  */
-export function forceRelayScript({ address, prefixLength }: ContainerNetwork): string {
-  return installChainScript(RELAY_CHAIN, `${address}/${prefixLength}`, [
+export function buildForceRelayScript({ address, prefixLength }: ContainerNetwork): string {
+  return installChainScript(FORCE_RELAY_IPTABLES_CHAIN, `${address}/${prefixLength}`, [
     `-i "$device" -p udp -j DROP`,
     `-o "$device" -p udp -j DROP`,
   ]);
 }
 
-export function dropLargePacketsScript({ address, prefixLength }: ContainerNetwork): string {
+export function buildDropLargePacketsScript({ address, prefixLength }: ContainerNetwork): string {
   const large = `-m length --length ${MAX_PACKET_BYTES + 1}: -j DROP`;
-  return installChainScript(MTU_BLACK_HOLE_CHAIN, `${address}/${prefixLength}`, [
+  return installChainScript(MTU_BLACK_HOLE_IPTABLES_CHAIN, `${address}/${prefixLength}`, [
     `-i "$device" ${large}`,
     `-o "$device" ${large}`,
   ]);
@@ -122,7 +125,7 @@ function installChainScript(chain: string, subnet: string, rules: readonly strin
 }
 
 /** Returns a script that removes an iptables chain, if it exists. */
-export function removeChainScript(chain: string): string {
+export function buildRemoveChainScript(chain: string): string {
   return [
     "set -eu",
     ...BUILT_IN_CHAINS.map((hook) => `while iptables -w -D ${hook} -j ${chain} 2>/dev/null; do :; done`),
@@ -131,7 +134,7 @@ export function removeChainScript(chain: string): string {
 }
 
 /** Returns a script that delays every outgoing packet, and therefore every response. */
-export function addDelayScript({ address, prefixLength }: ContainerNetwork, delay: Duration): string {
+export function buildAddDelayScript({ address, prefixLength }: ContainerNetwork, delay: Duration): string {
   return [
     "set -eu",
     findInterfaceScript(`${address}/${prefixLength}`),
@@ -142,7 +145,7 @@ export function addDelayScript({ address, prefixLength }: ContainerNetwork, dela
 }
 
 /** Returns a script that removes the packet delay, if there is one. */
-export function removeDelayScript({ address, prefixLength }: ContainerNetwork): string {
+export function buildRemoveDelayScript({ address, prefixLength }: ContainerNetwork): string {
   return [
     "set -eu",
     findInterfaceScript(`${address}/${prefixLength}`),
@@ -151,7 +154,7 @@ export function removeDelayScript({ address, prefixLength }: ContainerNetwork): 
 }
 
 /** Whether an error message says that the kernel lacks the netem module, which packet delays need. */
-export function lacksNetem(message: string): boolean {
+export function isNetemMissingError(message: string): boolean {
   return message.includes(NETEM_MISSING);
 }
 

@@ -2,11 +2,11 @@
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parsePositiveNumber, parseRatio } from "../../command/options";
 import { EXIT } from "../../command/exit-codes";
-import { startLoad } from "./generator";
+import { startLoadTest } from "./generator";
 import { formatLoadResult } from "./tally";
 
 interface LoadFlags {
@@ -20,7 +20,7 @@ interface LoadFlags {
 }
 
 /** Registers `gvfx lab load`, a hidden command for deploy tests. It exits with 1 if any request failed. */
-export function registerLoad(lab: Command, environment: () => Environment, io: CommandIo = {}): void {
+export function registerLoadCommand(lab: Command, environment: () => Environment, io: CommandIo = {}): void {
   lab
     .command("load", { hidden: true })
     .description("send requests at a constant rate, without retries, and count failures")
@@ -33,21 +33,23 @@ export function registerLoad(lab: Command, environment: () => Environment, io: C
     .option("--token <token>", "Bearer token")
     .option("--json", "print the result as JSON", false)
     .action(
-      createActionFactory(environment, io, { interrupt: {} })(async ({ printResult, signal }, flags: LoadFlags) => {
-        const { done } = startLoad({
-          url: flags.url,
-          rate: flags.rate,
-          duration: Duration.ms(Math.round(flags.seconds * 1_000)),
-          reads: flags.read,
-          ...(flags.post > 0
-            ? { write: { path: flags.postPath, body: (id) => ({ request: id }), share: flags.post } }
-            : {}),
-          token: flags.token,
-          signal,
-        });
-        const result = await done;
-        printResult(result, () => formatLoadResult(result));
-        return result.failed > 0 || result.sent === 0 ? EXIT.failed : EXIT.ok;
-      }),
+      createCommandActionFactory(environment, io, { interrupt: {} })(
+        async ({ printResult, signal }, flags: LoadFlags) => {
+          const { done } = startLoadTest({
+            url: flags.url,
+            rate: flags.rate,
+            duration: Duration.ms(Math.round(flags.seconds * 1_000)),
+            reads: flags.read,
+            ...(flags.post > 0
+              ? { write: { path: flags.postPath, body: (id) => ({ request: id }), share: flags.post } }
+              : {}),
+            token: flags.token,
+            signal,
+          });
+          const result = await done;
+          printResult(result, () => formatLoadResult(result));
+          return result.failed > 0 || result.sent === 0 ? EXIT.failed : EXIT.ok;
+        },
+      ),
     );
 }

@@ -6,9 +6,9 @@ import { randomBytes } from "node:crypto";
 import http from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
-import { RequestTally, type FailureKind, type LoadResult } from "./tally";
+import { RequestTally, type RequestFailureKind, type LoadResult } from "./tally";
 
-export interface LoadOptions {
+export interface LoadTestOptions {
   /** Base URL of the service, such as "http://127.0.0.1:18787". */
   readonly url: string;
   /** Requests per second. */
@@ -49,7 +49,7 @@ export interface RunningLoadTest {
 }
 
 /** Starts sending requests at a constant rate. */
-export function startLoad(options: LoadOptions): RunningLoadTest {
+export function startLoadTest(options: LoadTestOptions): RunningLoadTest {
   const {
     url,
     rate,
@@ -83,7 +83,7 @@ export function startLoad(options: LoadOptions): RunningLoadTest {
   const send = async (n: number): Promise<void> => {
     const id = `${run}-${n + 1}`;
     const dueMs = (n * 1_000) / rate;
-    const isWrite = write !== undefined && isInShare(n, write.share);
+    const isWrite = write !== undefined && isRequestSampled(n, write.share);
     const body = isWrite ? JSON.stringify(write.body(id)) : undefined;
     const method = isWrite ? "POST" : "GET";
     const sentMs = now();
@@ -126,7 +126,7 @@ export function startLoad(options: LoadOptions): RunningLoadTest {
  * Returns whether request number `n` is selected when a fraction `share` of all requests is picked at even intervals.
  * For 0.3, three of any ten consecutive requests are selected.
  */
-export function isInShare(n: number, share: number): boolean {
+export function isRequestSampled(n: number, share: number): boolean {
   return Math.floor((n + 1) * share + 1e-9) > Math.floor(n * share + 1e-9);
 }
 
@@ -149,7 +149,7 @@ function sendOnce({
   agent,
   timeout,
   headers,
-}: LoadRequest): Promise<{ kind: FailureKind; detail: string } | undefined> {
+}: LoadRequest): Promise<{ kind: RequestFailureKind; detail: string } | undefined> {
   return new Promise((settle) => {
     let timedOut = false;
     const request = http.request({
@@ -170,7 +170,7 @@ function sendOnce({
       timedOut = true;
       request.destroy(new Error(`no response within ${timeout}`));
     }, timeout.milliseconds);
-    const end = (failure?: { kind: FailureKind; detail: string }): void => {
+    const end = (failure?: { kind: RequestFailureKind; detail: string }): void => {
       clearTimeout(timer);
       settle(failure);
     };

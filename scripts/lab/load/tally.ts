@@ -3,7 +3,7 @@
  */
 import { percentile } from "../../command/collections";
 
-export type FailureKind = "connection" | "timeout" | "status";
+export type RequestFailureKind = "connection" | "timeout" | "status";
 
 /** The outcome of one request. Times are in milliseconds since the load test began. */
 export interface RequestOutcome {
@@ -14,7 +14,7 @@ export interface RequestOutcome {
   readonly sentMs: number;
   readonly endMs: number;
   /** Why the request failed; undefined if it succeeded. */
-  readonly failure?: { readonly kind: FailureKind; readonly detail: string };
+  readonly failure?: { readonly kind: RequestFailureKind; readonly detail: string };
 }
 
 export interface RequestCounts {
@@ -35,7 +35,7 @@ export interface LoadResult extends RequestCounts {
    */
   readonly late: number;
   readonly byMethod: Readonly<Record<"GET" | "POST", RequestCounts>>;
-  readonly byKind: Readonly<Record<FailureKind, number>>;
+  readonly byKind: Readonly<Record<RequestFailureKind, number>>;
   /**
    * Latency of successful requests in milliseconds, from scheduled send time to response. Undefined if none succeeded.
    */
@@ -45,7 +45,7 @@ export interface LoadResult extends RequestCounts {
     readonly id: string;
     readonly method: string;
     readonly atSeconds: number;
-    readonly kind: FailureKind;
+    readonly kind: RequestFailureKind;
     readonly detail: string;
   }[];
 }
@@ -54,7 +54,7 @@ export interface LoadResult extends RequestCounts {
  * Delay after which a request counts as sent late: four send intervals at the usual 200 requests per second. With
  * shorter delays, requests still arrive evenly spaced.
  */
-export const LATE_MS = 20;
+export const LATE_SEND_THRESHOLD_MS = 20;
 /** Number of failures listed individually; enough to show a pattern. */
 const MAX_LISTED_FAILURES = 20;
 
@@ -82,13 +82,14 @@ export class RequestTally {
       ok: some.filter(({ failure }) => !failure).length,
       failed: some.filter(({ failure }) => failure).length,
     });
-    const ofKind = (kind: FailureKind): number => failures.filter(({ failure }) => failure?.kind === kind).length;
+    const ofKind = (kind: RequestFailureKind): number =>
+      failures.filter(({ failure }) => failure?.kind === kind).length;
     return {
       run: this.run,
       seconds,
       rate: this.rate,
       ...count(all),
-      late: all.filter(({ dueMs, sentMs }) => sentMs - dueMs > LATE_MS).length,
+      late: all.filter(({ dueMs, sentMs }) => sentMs - dueMs > LATE_SEND_THRESHOLD_MS).length,
       byMethod: {
         GET: count(all.filter(({ method }) => method === "GET")),
         POST: count(all.filter(({ method }) => method === "POST")),

@@ -3,36 +3,40 @@ import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
 import {
-  OUTAGES,
+  OUTAGE_TARGETS,
   formatOutageTable,
-  hasOutagePassed,
-  runOutage,
-  type Outage,
+  hasOutageTestPassed,
+  runOutageTest,
+  type OutageTarget,
   type OutageResult,
-  type OutageOperations,
+  type OutageTestOperations,
 } from "./outage";
 import { createLabOutageOperations } from "./operations";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parsePositiveNumber, parseSubset } from "../../command/options";
 import { EXIT } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
-export interface OutagesDependencies extends CommandIo {
+export interface OutagesCommandDependencies extends CommandIo {
   /** Creates the operations that an outage test runs against. @default the local lab */
-  readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageOperations>;
+  readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageTestOperations>;
 }
 
-export function registerOutages(lab: Command, environment: () => Environment, io: OutagesDependencies = {}): void {
+export function registerOutagesCommand(
+  lab: Command,
+  environment: () => Environment,
+  io: OutagesCommandDependencies = {},
+): void {
   const { sources = createLabOutageOperations } = io;
   lab
     .command("outages")
     .description("take down Consul, OpenBao and Nomad's quorum in turn, and check that tasks keep running")
     .addOption(new Option("--minutes <n>", "duration of each outage").argParser(parsePositiveNumber).default(10))
     .addOption(
-      new Option("--only <names>", `some of ${OUTAGES.join(",")}`)
-        .argParser(parseSubset("outage", OUTAGES))
-        .default(OUTAGES, OUTAGES.join(",")),
+      new Option("--only <names>", `some of ${OUTAGE_TARGETS.join(",")}`)
+        .argParser(parseSubset("outage", OUTAGE_TARGETS))
+        .default(OUTAGE_TARGETS, OUTAGE_TARGETS.join(",")),
     )
     .option("--json", "print the results as JSON, and nothing else", false)
     .addHelpText(
@@ -40,10 +44,10 @@ export function registerOutages(lab: Command, environment: () => Environment, io
       "\nExit status: 0 if no task restarted and the lab always recovered within 3 minutes, otherwise 1. Ctrl-C ends the outage.",
     )
     .action(
-      createActionFactory(environment, io, { interrupt: {} })(
+      createCommandActionFactory(environment, io, { interrupt: {} })(
         async (
           { env, printResult, json, write, signal },
-          { minutes, only }: { readonly minutes: number; readonly only: readonly Outage[] },
+          { minutes, only }: { readonly minutes: number; readonly only: readonly OutageTarget[] },
         ) => {
           const outages = only.filter((outage) => outage !== "openbao" || env.vault);
           if (outages.length === 0) throw new Error(`"${env.name}" has no OpenBao; name another outage`);
@@ -55,8 +59,8 @@ export function registerOutages(lab: Command, environment: () => Environment, io
           const results: OutageResult[] = [];
           for (const outage of outages)
             if (!signal.aborted)
-              results.push(await runOutage(outage, Duration.ms(Math.round(minutes * 60_000)), seen, signal));
-          const all = results.every(hasOutagePassed);
+              results.push(await runOutageTest(outage, Duration.ms(Math.round(minutes * 60_000)), seen, signal));
+          const all = results.every(hasOutageTestPassed);
           printResult({ passed: all, results }, () => `\n${formatOutageTable(results)}${formatOutageDetails(results)}`);
           return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
         },

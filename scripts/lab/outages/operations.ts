@@ -4,15 +4,15 @@ import type { Environment, Lab } from "../../../environments/schema";
 import { connect } from "../../systems/connect";
 import { readLabAccess } from "../../systems/lab/credentials";
 import { createLabFaultInjector } from "../break/command";
-import { Engine } from "../../systems/docker";
+import { DockerClient } from "../../systems/docker";
 import { readSecretValue } from "../../systems/secrets";
-import { startLoad } from "../load/generator";
-import { labMachines, publishedAddress } from "../../systems/lab/machines";
-import { labClients } from "../../systems/lab/clients";
+import { startLoadTest } from "../load/generator";
+import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/machines";
+import { createLabClients } from "../../systems/lab/clients";
 import { collectStatus } from "../status/collect";
 import { runningTasks } from "../../health/inside/tasks";
-import type { Outage, OutageOperations, TaskContainer } from "./outage";
-import { lastTemplateRetry } from "./template-retries";
+import type { OutageTarget, OutageTestOperations, TaskContainer } from "./outage";
+import { findLastTemplateRetryTime } from "./template-retries";
 
 /** Request rate to each node's gateway: enough to detect a one-second gap, while adding negligible load. */
 const REQUESTS_PER_SECOND = 5;
@@ -30,18 +30,18 @@ export async function createLabOutageOperations(
   env: Environment,
   lab: Lab,
   write: (line: string) => void,
-  engine = new Engine(),
-): Promise<OutageOperations> {
+  engine = new DockerClient(),
+): Promise<OutageTestOperations> {
   const access = readLabAccess(env);
-  const machines = labMachines(env, lab);
+  const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
   const breaker = createLabFaultInjector(env, lab, engine);
-  const { nomad } = labClients(env, lab, access);
+  const { nomad } = createLabClients(env, lab, access);
   if (!nomad)
     throw new Error("the jobs are not deployed, so an outage would show nothing; bring the lab up with: npm run lab");
   // Read the token now: it is unavailable while OpenBao is down.
   const token = await readSecretValue(connect(env), "API_TOKEN");
-  const faultsByOutage = new Map<Outage, Awaited<ReturnType<typeof breaker.break>>>();
+  const faultsByOutage = new Map<OutageTarget, Awaited<ReturnType<typeof breaker.break>>>();
 
   const containers = async (): Promise<Map<string, string>> => {
     const lists = await Promise.all(
@@ -86,19 +86,24 @@ export async function createLabOutageOperations(
     traffic: (signal) =>
       Promise.all(
         nodes.map((node) => {
-          const address = publishedAddress(node, env.ports.api);
+          const address = findPublishedPortAddress(node, env.ports.api);
           if (!address)
             throw new Error(
               `the API's port ${env.ports.api} of ${node.name} is not published, so no request can reach it; add it to lab.published of the environment`,
             );
-          return startLoad({ url: `http://${address}`, rate: REQUESTS_PER_SECOND, reads: READ_PATHS, token, signal })
-            .done;
+          return startLoadTest({
+            url: `http://${address}`,
+            rate: REQUESTS_PER_SECOND,
+            reads: READ_PATHS,
+            token,
+            signal,
+          }).done;
         }),
       ),
     lastTemplateRetry: async () => {
       const due = await Promise.all(
         nodes.map(async ({ container }) =>
-          lastTemplateRetry(
+          findLastTemplateRetryTime(
             await engine.lines([
               "exec",
               container,

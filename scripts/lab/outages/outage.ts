@@ -6,8 +6,8 @@ import { Duration } from "../../../contracts/units";
 import type { LoadResult } from "../load/tally";
 import { isLabHealthy, type LabStatus } from "../status/report";
 
-export const OUTAGES = ["consul", "openbao", "nomad-servers"] as const;
-export type Outage = (typeof OUTAGES)[number];
+export const OUTAGE_TARGETS = ["consul", "openbao", "nomad-servers"] as const;
+export type OutageTarget = (typeof OUTAGE_TARGETS)[number];
 
 /** A task's container on its node. */
 export interface TaskContainer {
@@ -17,14 +17,14 @@ export interface TaskContainer {
 }
 
 /** The lab operations that an outage test uses. */
-export interface OutageOperations {
+export interface OutageTestOperations {
   readonly status: () => Promise<LabStatus>;
   /** Returns the containers of the Nomad tasks that should always be running. */
   readonly tasks: () => Promise<readonly TaskContainer[]>;
   /** Returns the IDs of all containers now running on the nodes. */
   readonly running: () => Promise<ReadonlySet<string>>;
-  readonly startOutage: (outage: Outage) => Promise<void>;
-  readonly endOutage: (outage: Outage) => Promise<void>;
+  readonly startOutage: (outage: OutageTarget) => Promise<void>;
+  readonly endOutage: (outage: OutageTarget) => Promise<void>;
   /** Sends light traffic until the signal is aborted. */
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
   /** Returns the time of the latest scheduled retry of any Nomad template, in epoch milliseconds. */
@@ -35,7 +35,7 @@ export interface OutageOperations {
 }
 
 export interface OutageResult {
-  readonly outage: Outage;
+  readonly outage: OutageTarget;
   readonly minutes: number;
   readonly tasks: number;
   readonly restarted: readonly { readonly task: string; readonly afterSeconds: number }[];
@@ -70,10 +70,10 @@ const TEMPLATE_RETRY_DURATION = Duration.seconds(3);
  * @param signal ends the outage immediately
  * @throws Error when the lab is already unhealthy, because the result would prove nothing
  */
-export async function runOutage(
-  outage: Outage,
+export async function runOutageTest(
+  outage: OutageTarget,
   lasts: Duration,
-  sources: OutageOperations,
+  sources: OutageTestOperations,
   signal?: AbortSignal,
 ): Promise<OutageResult> {
   const { write, now } = sources;
@@ -144,7 +144,7 @@ export async function runOutage(
  */
 async function waitUntilRecovered(
   healedAt: number,
-  { status, lastTemplateRetry, now, wait, write }: OutageOperations,
+  { status, lastTemplateRetry, now, wait, write }: OutageTestOperations,
   signal?: AbortSignal,
 ): Promise<{ wellAt: number | undefined; problems: readonly string[] }> {
   let since: number | undefined;
@@ -167,7 +167,7 @@ async function waitUntilRecovered(
 }
 
 /** Whether no task restarted and the lab recovered in time. Failed requests are reported, but do not fail the test. */
-export function hasOutagePassed({ restarted, secondsUntilWell }: OutageResult): boolean {
+export function hasOutageTestPassed({ restarted, secondsUntilWell }: OutageResult): boolean {
   return restarted.length === 0 && secondsUntilWell !== undefined && secondsUntilWell <= RECOVERY_TIMEOUT.seconds;
 }
 

@@ -16,7 +16,7 @@ const GO_UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_0
  * After that time, all templates are rendered unless a newer failure is logged.
  * @param journal timestamped log lines of a node's Nomad agent
  */
-export function lastTemplateRetry(journal: readonly string[]): number | undefined {
+export function findLastTemplateRetryTime(journal: readonly string[]): number | undefined {
   const due = journal.flatMap((line) => {
     const match = RETRY_LINE_PATTERN.exec(line);
     return match ? Date.parse(`${match[1]}${match[2]}:${match[3]}`) + parseGoDurationMs(match[4]) : [];

@@ -1,36 +1,38 @@
 /** Collects the lab's status: machine states from Docker, and health from the platform that runs on them. */
 import type { Environment, Lab } from "../../../environments/schema";
 import { connect } from "../../systems/connect";
-import { platformSources } from "../../health/status/sources";
+import { createPlatformStatusClients } from "../../health/status/sources";
 import { observePlatform } from "../../health/status/observation";
 import type { ObservedPlatform } from "../../health/status/report";
-import { Engine, type ContainerState } from "../../systems/docker";
+import { DockerClient, type ContainerState } from "../../systems/docker";
 import { readStackOutputs } from "../../systems/lab/credentials";
 import { FaultLedger } from "../break/ledger";
-import { labMachines, type Machine } from "../../systems/lab/machines";
+import { listLabMachines, type Machine } from "../../systems/lab/machines";
 import { deriveLabStatus, type LabStatus, type MachineStatus } from "./report";
 
 export interface StatusSources {
   /** Docker client. @default the local Docker daemon */
-  readonly engine?: Engine;
+  readonly engine?: DockerClient;
   /** Record of the injected faults. @default .gvfx/lab/broken.json */
   readonly ledger?: FaultLedger;
 }
 
 /**
  * Returns the status of the lab's machines, cluster and jobs.
- * @throws EngineError when the Docker daemon does not respond
+ * @throws DockerError when the Docker daemon does not respond
  */
 export async function collectStatus(
   env: Environment,
   lab: Lab,
-  { engine = new Engine(), ledger = new FaultLedger() }: StatusSources = {},
+  { engine = new DockerClient(), ledger = new FaultLedger() }: StatusSources = {},
 ): Promise<LabStatus> {
   const isUp = readStackOutputs(env, "lab") !== undefined;
-  const machines = labMachines(env, lab);
+  const machines = listLabMachines(env, lab);
   const [states, platform] = await Promise.all([
     engine.inspect(machines.map(({ container }) => container)),
-    isUp ? observePlatform(platformSources(connect(env, {}, undefined, engine))) : stoppedLabObservation(env),
+    isUp
+      ? observePlatform(createPlatformStatusClients(connect(env, {}, undefined, engine)))
+      : stoppedLabObservation(env),
   ]);
   const ofMachine = new Map(states.map((state) => [state.name, state]));
   return deriveLabStatus({

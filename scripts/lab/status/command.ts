@@ -1,12 +1,12 @@
 /** `gvfx lab status`: reports the lab's health, with a suggested fix for each problem. */
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../../environments/schema";
-import { createActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT } from "../../command/exit-codes";
-import { claimProblems, readClaims, type ObservedClaims } from "../../health/status/claims";
-import { connect, commandHints, requireLab } from "../../systems/connect";
+import { findClaimProblems, readClaims, type ObservedClaims } from "../../health/status/claims";
+import { connect, createCommandHints, requireLab } from "../../systems/connect";
 import { collectStatus } from "./collect";
 import { isLabHealthy, type LabStatus } from "./report";
 import { formatLabStatus } from "./text";
@@ -25,12 +25,16 @@ async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus 
   // Claims cannot be read while Consul is unreachable, and the status already reports that as a problem.
   if ("error" in status.consul) return status;
   const { claims } = await readClaims(connect(env));
-  return { ...status, claims, problems: [...status.problems, ...claimProblems(claims, commandHints(env))] };
+  return { ...status, claims, problems: [...status.problems, ...findClaimProblems(claims, createCommandHints(env))] };
 }
 
-export function registerStatus(lab: Command, environment: () => Environment, io: StatusDependencies = {}): void {
+export function registerLabStatusCommand(
+  lab: Command,
+  environment: () => Environment,
+  io: StatusDependencies = {},
+): void {
   const { collect = collectWithClaims } = io;
-  const run = createActionFactory(environment, io);
+  const run = createCommandActionFactory(environment, io);
   lab
     .command("status")
     .description("show the health of the lab's machines, cluster and jobs")

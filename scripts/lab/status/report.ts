@@ -6,7 +6,7 @@ import {
   type ObservedPlatform,
   type Problem,
 } from "../../health/status/report";
-import { labHints } from "../../systems/lab/hints";
+import { createLabCommandHints } from "../../systems/lab/hints";
 import { describeFaultRecord, type FaultRecord } from "../break/ledger";
 
 export interface MachineStatus {
@@ -39,7 +39,10 @@ export function deriveLabStatus(seen: LabObservation): LabStatus {
   return {
     ...seen,
     jobs,
-    problems: [...machineProblems(seen), ...platformProblems(seen, jobs, labHints(seen.expected.namespace))],
+    problems: [
+      ...machineProblems(seen),
+      ...platformProblems(seen, jobs, createLabCommandHints(seen.expected.namespace)),
+    ],
   };
 }
 

@@ -1,13 +1,18 @@
 /** Formats the lab's status for the terminal. */
 import { pluralize, formatTable } from "../../command/format";
-import { claimsText, type ObservedClaims } from "../../health/status/claims";
-import { alarmText, clusterText, jobsText, verdictText } from "../../health/status/text";
+import { formatClaimsSection, type ObservedClaims } from "../../health/status/claims";
+import {
+  formatWorkerCountAlarm,
+  formatClusterSection,
+  formatJobsSection,
+  formatHealthVerdict,
+} from "../../health/status/text";
 import type { LabStatus } from "./report";
 
 export function formatLabStatus(status: LabStatus & Partial<ObservedClaims>): string {
   const { machines, broken, jobs, problems } = status;
   return [
-    ...alarmText(status),
+    ...formatWorkerCountAlarm(status),
     "Machines",
     ...formatTable(
       machines.map(({ name, address, state, restarts, health }) => [
@@ -22,10 +27,10 @@ export function formatLabStatus(status: LabStatus & Partial<ObservedClaims>): st
       ]),
     ),
     "",
-    ...clusterText(status, "OpenBao"),
-    ...claimsText(status.claims),
-    ...jobsText(jobs),
+    ...formatClusterSection(status, "OpenBao"),
+    ...formatClaimsSection(status.claims),
+    ...formatJobsSection(jobs),
     "",
-    ...verdictText(problems),
+    ...formatHealthVerdict(problems),
   ].join("\n");
 }

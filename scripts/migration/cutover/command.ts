@@ -2,25 +2,30 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { formatJson, parseJson } from "../../command/json";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT } from "../../command/exit-codes";
 import { EXIT_CODES } from "../../health/doctor/report";
 import { openClaims } from "../../procedure/open-claims";
-import { listUnfinished, type HeldClaim } from "../../procedure/claims";
+import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
 import { openCutoverLedger, createCutoverWorld, readDataMoveVerdict, type CutoverWorldOptions } from "./cutover-world";
-import { planSchema, hashJson, type Direction, type Plan } from "./ledger-entry";
-import { runCutover, type ExecutionResult } from "./procedure";
+import { planSchema, hashJson, type CutoverDirection, type Plan } from "./ledger-entry";
+import { runCutover, type CutoverRunResult } from "./procedure";
 import type { Ledger } from "./ledger";
 import { planCutover, type PlanInputs, type PlanResult } from "./planner";
 import { CUTOVER_CLAIM_ID } from "./half-done";
-import { warnIfReverted, formatLiveState, isReverted, readLiveState } from "./live-state";
+import {
+  warnIfCutoverReverted,
+  formatWorkerAndTrafficState,
+  isCutoverReverted,
+  readWorkerAndTrafficState,
+} from "./live-state";
 import { cutoverSettings, type CutoverSettings } from "./settings";
 import { cutoverSteps } from "./steps/all";
-import { cutoverStatus, formatExecution, formatPlan, formatStatus } from "./format";
+import { cutoverStatus, formatCutoverResult, formatPlan, formatStatus } from "./format";
 import type { CutoverWorld } from "./world";
 
 export interface CutoverDependencies extends CommandIo {
@@ -36,7 +41,7 @@ export interface CutoverSession {
   readonly ledger: Ledger;
   readonly settings: CutoverSettings;
   dataMoveVerdict(): Promise<string>;
-  claim(direction: Direction): Promise<HeldClaim>;
+  claim(direction: CutoverDirection): Promise<HeldClaim>;
   /** Describes other unfinished procedures, started on any machine, in one sentence each. */
   listOtherProcedures(): Promise<readonly string[]>;
   /** Releases the claim of a finished cutover, in case its process was killed before releasing it. */
@@ -64,7 +69,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   const command = new Command("cutover")
     .description("cut over from legacy to Nomad in gated steps; resume or roll back from any step")
     .addHelpText("after", CREDENTIALS_HELP);
-  const run = createActionFactory(environment, io, {
+  const run = createCommandActionFactory(environment, io, {
     interrupt: { notice: () => "stopping at the next safe point; the same command continues from there" },
   });
   const openSession = ({ connection, logError: say, signal }: CommandContext): CutoverSession =>
@@ -80,9 +85,9 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       signal: AbortSignal.timeout(CHECK_TIMEOUT_MS),
     });
     return Promise.resolve()
-      .then(() => readLiveState(world()))
+      .then(() => readWorkerAndTrafficState(world()))
       .then(
-        (seen) => formatLiveState(seen, settings),
+        (seen) => formatWorkerAndTrafficState(seen, settings),
         (error: Error) => `Could not check which worker runs (${error.message}): ${settings.commands.lease}`,
       );
   };
@@ -90,7 +95,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   const createPlan = async (
     { env, now }: CommandContext,
     { ledger, settings, dataMoveVerdict: dataMove, world }: CutoverSession,
-    direction: Direction,
+    direction: CutoverDirection,
     data = false,
   ): Promise<PlanResult> => {
     const [entries, verdict] = await Promise.all([ledger.entries(), dataMove()]);
@@ -108,12 +113,12 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     };
     const byLedger = planCutover(inputs);
     if (!("problems" in byLedger && byLedger.atItsEnd)) return byLedger;
-    return planCutover({ ...inputs, reverted: await isReverted(world(), direction) });
+    return planCutover({ ...inputs, reverted: await isCutoverReverted(world(), direction) });
   };
 
   const runPlan = async (
     task: CommandContext,
-    direction: Direction,
+    direction: CutoverDirection,
     { plan: file, accept, data }: RunFlags,
   ): Promise<number> => {
     const { logError, write, signal } = task;
@@ -143,7 +148,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       say: logError,
       signal,
     });
-    write(formatExecution(execution, direction, settings));
+    write(formatCutoverResult(execution, direction, settings));
     if (execution.outcome !== "finished" && execution.outcome !== "refused") write(await now(task));
     return exitCodeFor(execution);
   };
@@ -221,7 +226,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         const isOpen = state === "stopped" || state === "open" || others.length > 0;
         const liveState = isOpen
           ? await now(task)
-          : direction && (await warnIfReverted(session.world, direction, settings));
+          : direction && (await warnIfCutoverReverted(session.world, direction, settings));
         task.printResult({ environment: name, ...status, others, now: liveState }, () =>
           [formatStatus(name, status), ...others, ...(liveState ? [liveState] : [])].join("\n"),
         );
@@ -239,13 +244,15 @@ function openCutover(connection: Connection, access: CutoverWorldOptions): Cutov
     claim: (direction) =>
       openClaims(connection, access.say).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),
     listOtherProcedures: async () =>
-      listUnfinished(await openClaims(connection).all(), gvfxInvocation(connection.env.name), [CUTOVER_CLAIM_ID]),
+      describeUnfinishedClaims(await openClaims(connection).all(), gvfxInvocation(connection.env.name), [
+        CUTOVER_CLAIM_ID,
+      ]),
     endClaim: () => openClaims(connection).end(CUTOVER_CLAIM_ID),
     world: () => createCutoverWorld(connection, access),
   };
 }
 
-function exitCodeFor(execution: ExecutionResult): number {
+function exitCodeFor(execution: CutoverRunResult): number {
   switch (execution.outcome) {
     case "finished":
       return 0;
@@ -263,7 +270,7 @@ function exitCodeFor(execution: ExecutionResult): number {
  * Reads a plan saved by `cutover plan --save`.
  * @throws Error if the file is not a plan, was modified, or is for the opposite direction
  */
-function readPlan(file: string, direction: Direction, { commands }: CutoverSettings): Plan {
+function readPlan(file: string, direction: CutoverDirection, { commands }: CutoverSettings): Plan {
   const plan = planSchema.safeParse(parseJson(readFileSync(file, "utf8"))).data;
   if (!plan) throw new Error(`${file} is not a cutover plan. Fix: create one: ${commands.plan} --save ${file}`);
   const { hash, ...rest } = plan;

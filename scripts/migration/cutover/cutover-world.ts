@@ -9,11 +9,11 @@ import { isProcessAlive } from "../../procedure/lock";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadVariables } from "../../systems/nomad/variables";
 import { runScript, type SshTarget } from "../../systems/ssh";
-import { backfillAccess } from "../../data/backfill/backfill-access";
+import { createBackfillAccess } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import { selectPairs } from "../../data/backfill/select-pairs";
 import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
-import { LEGACY } from "../../systems/machines";
+import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-permissions";
 import { borrowClaim } from "../downtime";
 import { createMoveWorld } from "../data-move/move-world";
@@ -23,32 +23,32 @@ import { listStoredMoves } from "../data-move/stored-moves";
 import { createCachingValidator } from "../data-move/world/snapshot-validator";
 import type { MoveConsulKeys } from "../data-move/world";
 import { createMoveConsulKeys } from "../data-move/world/keys";
-import { hostCommands } from "../../systems/legacy/connect";
+import { buildLegacyProcessSettings } from "../../systems/legacy/connect";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { silentProgress } from "../../command/progress";
 import { combineCheckResults, type CheckResult } from "../../health/acceptance/result";
 import { allChecks } from "../../health/doctor/command";
-import { createContext } from "../../health/doctor/context";
+import { createDoctorContext } from "../../health/doctor/context";
 import { listSecretValues, withoutCredentials } from "../../systems/credentials";
 import { redactSecrets } from "../../health/doctor/report";
 import { createTimeoutSignal, runChecks } from "../../health/doctor/runner";
-import { leaseAccess, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import type { Connection } from "../../systems/connection";
-import { isDisposable } from "../../systems/connect";
+import { isDisposableEnvironment } from "../../systems/connect";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 
 import { computeGuardianStatus, judgeRollbackTriggers } from "./guardian";
 import { NomadLedger } from "./nomad-ledger";
 import { cutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
-import { acceptanceGates } from "./world/acceptance";
-import { coverageOutcome } from "./world/coverage";
+import { createAcceptanceGates } from "./world/acceptance";
+import { judgeMarketDataCoverage } from "./world/coverage";
 import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./world/data-move";
 import { exchangeHosts, lookUpPublicAddress } from "./world/exchange";
-import { readGuardianEntries } from "./world/guardian-entries";
-import { createLegacyProcesses } from "./world/legacy";
+import { readGuardianLedgerEntries } from "./world/guardian-entries";
+import { createLegacyProcessControl } from "./world/legacy";
 import { findWorkers, type WorkerMachine } from "./world/machines";
-import { createChangeDetector, checkPlans } from "./world/plans";
+import { createStackChangeDetector, checkStacksForChanges } from "./world/plans";
 import { Terraform } from "../../systems/terraform/terraform";
 import { runPreflightChecks } from "./world/preflight";
 import { gatewayUrls, checkTraffic } from "./world/traffic";
@@ -119,18 +119,18 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
   const check = createCachingValidator({ signal, acceptMixedNumbers: true });
   const guardian = async () =>
     computeGuardianStatus(
-      await readGuardianEntries(
+      await readGuardianLedgerEntries(
         nomad,
         new Date(Date.now() - env.cutover.watch.milliseconds - settings.guardianSilentAfter.milliseconds),
       ),
       { now: new Date(), silentAfter: settings.guardianSilentAfter, triggers: settings.triggers },
     );
-  const legacyHost = createLegacyProcesses({
-    ...hostCommands(env),
+  const legacyHost = createLegacyProcessControl({
+    ...buildLegacyProcessSettings(env),
     startFrontend: legacy.commands.startFrontend,
     stopFrontend: legacy.commands.stopFrontend,
     frontendUrl: `http://127.0.0.1:${legacy.ports.frontend}/`,
-    run: scriptRunnerFor(connection.machine(LEGACY)),
+    run: scriptRunnerFor(connection.machine(LEGACY_MACHINE_NAME)),
     wait: (ms) => pause(ms, undefined, { signal }),
   });
   const workers = () =>
@@ -138,7 +138,7 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
       machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: scriptRunnerFor(machine) })),
       exchange: exchangeHosts(env.tuning.worker),
     });
-  const lease = createWorkerLease(leaseAccess(connection).sources, leaseCommandHints(env));
+  const lease = createWorkerLease(createWorkerLeaseClients(connection).sources, leaseCommandHints(env));
   const requireNoForeignApp = () => refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
   return {
     legacy: legacyHost,
@@ -174,7 +174,8 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
             ? {
                 egress: {
                   addresses: env.egress.addresses,
-                  legacy: () => lookUpPublicAddress(env.egress!.askedAt, scriptRunnerFor(connection.machine(LEGACY))),
+                  legacy: () =>
+                    lookUpPublicAddress(env.egress!.askedAt, scriptRunnerFor(connection.machine(LEGACY_MACHINE_NAME))),
                 },
               }
             : {}),
@@ -184,18 +185,18 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
       return combineCheckResults(checkResults.flat(), settings.commands.doctor);
     },
     plans: (stepSignal) =>
-      checkPlans({
+      checkStacksForChanges({
         stacks: STACK_IDS,
-        hasChanges: createChangeDetector(env.name, new Terraform(env)),
+        hasChanges: createStackChangeDetector(env.name, new Terraform(env)),
         signal: stepSignal,
       }),
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
     dataMove: async () => toDataMoveStatus(await evidence.evidence(), movesFolder(env.name)),
     isSnapshotIntact: (path) => isSnapshotIntact(path, check),
-    ...acceptanceGates(connection, settings),
+    ...createAcceptanceGates(connection, settings),
     async coverage(stepSignal) {
-      const { data } = backfillAccess(connection, "nomad", stepSignal);
-      return coverageOutcome(
+      const { data } = createBackfillAccess(connection, "nomad", stepSignal);
+      return judgeMarketDataCoverage(
         await measureCoverage(data, {
           environment: env.name,
           side: "nomad",
@@ -209,7 +210,7 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
     },
     workers,
     traffic: (requests, stepSignal) => checkTraffic({ urls: gatewayUrls(connection), requests, signal: stepSignal }),
-    guardianEntries: (since) => readGuardianEntries(nomad, since),
+    guardianEntries: (since) => readGuardianLedgerEntries(nomad, since),
     triggers: async () =>
       judgeRollbackTriggers(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
     undoDataMove: (stepSignal, claim) =>
@@ -256,7 +257,9 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
  */
 function workerMachines({ env, machine }: Connection): SshTarget[] {
   const nodes = env.nodes.map(({ name }) => machine(name));
-  return env.legacy.host.node === undefined || isDisposable(env) ? [...nodes, machine(LEGACY)] : nodes;
+  return env.legacy.host.node === undefined || isDisposableEnvironment(env)
+    ? [...nodes, machine(LEGACY_MACHINE_NAME)]
+    : nodes;
 }
 
 async function runDoctorChecks(connection: Connection, stepSignal: AbortSignal): Promise<CheckResult[]> {
@@ -269,8 +272,8 @@ async function runDoctorChecks(connection: Connection, stepSignal: AbortSignal):
       // cutover.
       allChecks(env)
         .filter(({ id }) => !id.startsWith("images."))
-        .filter(({ id }) => !isDisposable(env) || !LAB_HOST_CHECK_IDS.test(id)),
-      createContext(env, credentials, {
+        .filter(({ id }) => !isDisposableEnvironment(env) || !LAB_HOST_CHECK_IDS.test(id)),
+      createDoctorContext(env, credentials, {
         signal,
         sshVariables: withoutCredentials(variables),
         identityFile: connection.identityFile(),

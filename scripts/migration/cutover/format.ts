@@ -1,6 +1,6 @@
 /** Formats a cutover's plans, run results and status for the terminal. Performs no I/O. */
-import type { Direction, LedgerEntry, Plan } from "./ledger-entry";
-import type { ExecutionResult } from "./procedure";
+import type { CutoverDirection, LedgerEntry, Plan } from "./ledger-entry";
+import type { CutoverRunResult } from "./procedure";
 import type { PlanResult } from "./planner";
 import { replayLedger } from "./state";
 import type { CutoverSettings } from "./settings";
@@ -13,7 +13,7 @@ type CutoverStep = Step<CutoverWorld>;
 
 /** Abbreviates a hash for display. */
 const shortHash = (hash: string): string => hash.slice(0, 12);
-const describeDirection = (direction: Direction): string =>
+const describeDirection = (direction: CutoverDirection): string =>
   direction === "forward" ? "cutover to Nomad" : "rollback to legacy";
 
 export function formatPlan({ plan, done }: SuccessfulPlanResult, steps: readonly CutoverStep[]): string {
@@ -28,9 +28,9 @@ export function formatPlan({ plan, done }: SuccessfulPlanResult, steps: readonly
   ].join("\n");
 }
 
-export function formatExecution(
-  execution: ExecutionResult,
-  direction: Direction,
+export function formatCutoverResult(
+  execution: CutoverRunResult,
+  direction: CutoverDirection,
   { commands, environment }: CutoverSettings,
 ): string {
   const rerunCommand = direction === "forward" ? commands.run : commands.rollBack;
@@ -70,7 +70,7 @@ export function formatExecution(
         return `Refused: another run is in progress (${execution.holder.who}, since ${execution.holder.since}). Nothing was changed. Check its progress: ${commands.status}`;
       return [
         `Refused: the plan is stale. Nothing was changed. Ledger entries since it was created:`,
-        ...execution.since.map((entry) => `  ${formatEntry(entry)}`),
+        ...execution.since.map((entry) => `  ${formatLedgerEntry(entry)}`),
         `  Fix: create a new plan: ${commands.plan}; or run without one: ${rerunCommand}`,
       ].join("\n");
   }
@@ -84,7 +84,7 @@ export type CutoverState = "none" | "open" | "stopped" | "done" | "back";
 
 export interface CutoverStatus {
   readonly state: CutoverState;
-  readonly direction: Direction | undefined;
+  readonly direction: CutoverDirection | undefined;
   readonly plan: string | undefined;
   /** The steps in the latest plan's direction, in execution order, each with its state. */
   readonly steps: readonly {
@@ -175,12 +175,12 @@ export function formatStatus(
           `Stopped at ${stop.step} by ${stop.why === "triggered" ? "a rollback trigger" : `its gate (${stop.why})`}, ${stop.at}: ${stop.detail}`,
         ]
       : []),
-    ...(newest ? [`Latest of ${entries.length} entries: ${formatEntry(newest)}`] : []),
+    ...(newest ? [`Latest of ${entries.length} entries: ${formatLedgerEntry(newest)}`] : []),
     ...next.map((line) => `  ${line}`),
   ].join("\n");
 }
 
-export function formatEntry({ number, at, by, body }: LedgerEntry): string {
+export function formatLedgerEntry({ number, at, by, body }: LedgerEntry): string {
   const describeBody = (): string => {
     switch (body.kind) {
       case "plan":

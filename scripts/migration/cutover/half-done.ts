@@ -2,7 +2,7 @@
 import type { Claim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
 import { openCutoverLedger } from "./cutover-world";
-import type { Direction, LedgerEntry } from "./ledger-entry";
+import type { CutoverDirection, LedgerEntry } from "./ledger-entry";
 import { cutoverSettings } from "./settings";
 import { replayLedger } from "./state";
 import type { Step } from "./step";
@@ -25,7 +25,7 @@ export function isCutoverHalfDone(
   const { plan, finished } = replayLedger(entries);
   if (!plan || finished) return false;
   const changes = steps.filter(({ kind, restoresLegacy }) => kind === "change" && !restoresLegacy).map(({ id }) => id);
-  let direction: Direction | undefined;
+  let direction: CutoverDirection | undefined;
   let changed = false;
   for (const [index, { body }] of entries.entries()) {
     if (body.kind === "plan") direction = body.plan.direction;
@@ -41,7 +41,7 @@ export function isCutoverHalfDone(
  * Derives a claim from the ledger if a cutover is half done. Earlier releases recorded a cutover only in the ledger,
  * without a claim.
  */
-export async function readImpliedCutoverClaim(
+export async function inferCutoverClaimFromLedger(
   connection: Connection,
   say: (line: string) => void = () => undefined,
 ): Promise<Claim | undefined> {

@@ -7,9 +7,9 @@ import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { isRecord } from "../../command/json";
 
-export const DIRECTIONS = ["forward", "roll-back"] as const;
+export const CUTOVER_DIRECTIONS = ["forward", "roll-back"] as const;
 /** "forward" migrates from legacy to Nomad; "roll-back" returns to legacy. */
-export type Direction = (typeof DIRECTIONS)[number];
+export type CutoverDirection = (typeof CUTOVER_DIRECTIONS)[number];
 
 const verdictSchema = z.enum(["pass", "fail", "inconclusive"]);
 /**
@@ -25,7 +25,7 @@ export const planSchema = z.strictObject({
   /** Hash of the ledger's last entry when the plan was created, or "none" if the ledger was empty. */
   parent: z.string(),
   environment: z.string(),
-  direction: z.enum(DIRECTIONS),
+  direction: z.enum(CUTOVER_DIRECTIONS),
   /** Whether the rollback also undoes the data move (`--data`). */
   data: z.boolean(),
   /** When the plan was created, as an ISO 8601 timestamp. */
@@ -54,7 +54,7 @@ const entryBodySchema = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("accepted"), step: z.string(), reason: z.string() }),
   z.strictObject({ kind: z.literal("finished") }),
 ]);
-export type EntryBody = z.infer<typeof entryBodySchema>;
+export type LedgerEntryBody = z.infer<typeof entryBodySchema>;
 
 /** The `parent` hash of the ledger's first entry. */
 export const EMPTY_LEDGER_HASH = "none";
@@ -68,7 +68,7 @@ export interface LedgerEntry {
   readonly by: string;
   /** Hash of the previous entry. */
   readonly parent: string;
-  readonly body: EntryBody;
+  readonly body: LedgerEntryBody;
   /** Hex SHA-256 of the entry's other fields. */
   readonly hash: string;
 }
@@ -84,7 +84,7 @@ export function ledgerHead(entries: readonly LedgerEntry[]): LedgerHead {
 }
 
 /** Builds and hashes the ledger entry that follows `after`. */
-export function createNextEntry(after: LedgerHead, at: string, by: string, body: EntryBody): LedgerEntry {
+export function createNextEntry(after: LedgerHead, at: string, by: string, body: LedgerEntryBody): LedgerEntry {
   const entry = { number: after.number + 1, at, by, parent: after.hash, body };
   return { ...entry, hash: hashJson(entry) };
 }

@@ -1,5 +1,5 @@
 /** The append-only log of a cutover, with a lock that excludes a second operator. */
-import type { LedgerEntry, EntryBody, LedgerHead } from "./ledger-entry";
+import type { LedgerEntry, LedgerEntryBody, LedgerHead } from "./ledger-entry";
 
 export interface Ledger {
   /**
@@ -11,12 +11,12 @@ export interface Ledger {
    * Appends an entry, and resolves once it is stored.
    * @throws LedgerConflictError if another operator has appended an entry since `after`
    */
-  append(after: LedgerHead, body: EntryBody): Promise<LedgerEntry>;
+  append(after: LedgerHead, body: LedgerEntryBody): Promise<LedgerEntry>;
   /** Acquires the ledger's lock, or returns its current holder. The lock expires if the holding process dies. */
-  lock(): Promise<HeldLock | OtherLockHolder>;
+  lock(): Promise<HeldLedgerLock | OtherLockHolder>;
 }
 
-export interface HeldLock {
+export interface HeldLedgerLock {
   readonly held: true;
   /** Aborted when the lock is lost. The run must make no further changes after that. */
   readonly signal: AbortSignal;
@@ -32,8 +32,8 @@ export interface OtherLockHolder {
   readonly since: string;
 }
 
-export class LedgerMoved extends Error {
-  override readonly name = "LedgerMoved";
+export class LedgerConflictError extends Error {
+  override readonly name = "LedgerConflictError";
   constructor(number: number) {
     super(
       `another operator wrote entry ${number} of the cutover's ledger at the same moment, so this run stops here. ` +

@@ -2,11 +2,11 @@
  * Which workers are running and where traffic goes: the first thing that an operator needs to know when a cutover has
  * stopped.
  */
-import type { Direction } from "./ledger-entry";
+import type { CutoverDirection } from "./ledger-entry";
 import type { CutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 
-export interface LiveState {
+export interface WorkerAndTrafficState {
   /** One phrase per running worker, naming its side and location. */
   readonly workers: readonly string[];
   /** Machines that could not be inspected for workers. */
@@ -14,13 +14,15 @@ export interface LiveState {
   readonly traffic: string | undefined;
 }
 
-export async function readLiveState(world: Pick<CutoverWorld, "workers" | "switches">): Promise<LiveState> {
+export async function readWorkerAndTrafficState(
+  world: Pick<CutoverWorld, "workers" | "switches">,
+): Promise<WorkerAndTrafficState> {
   const [{ seen, hidden }, { traffic }] = await Promise.all([world.workers(), world.switches()]);
   return { workers: seen.map(({ side, where }) => `${side}'s (${where})`), uninspected: hidden, traffic };
 }
 
-export function formatLiveState(
-  { workers, uninspected: hidden, traffic }: LiveState,
+export function formatWorkerAndTrafficState(
+  { workers, uninspected: hidden, traffic }: WorkerAndTrafficState,
   { commands }: CutoverSettings,
 ): string {
   const unseen = hidden.length > 0 ? ` (not checked: ${hidden.join("; ")})` : "";
@@ -37,7 +39,10 @@ export function formatLiveState(
  * Returns whether the worker or the traffic has been switched back since the cutover or rollback finished. Reads
  * Consul, because `gvfx lease give` and the guardian change the switches without writing to the cutover's ledger.
  */
-export async function isReverted(world: Pick<CutoverWorld, "switches">, finished: Direction): Promise<boolean> {
+export async function isCutoverReverted(
+  world: Pick<CutoverWorld, "switches">,
+  finished: CutoverDirection,
+): Promise<boolean> {
   const { owner, traffic } = await world.switches();
   return [owner, traffic].includes(finished === "forward" ? "legacy" : "nomad");
 }
@@ -46,14 +51,14 @@ export async function isReverted(world: Pick<CutoverWorld, "switches">, finished
  * Checks that a finished cutover or rollback is still in effect.
  * @returns a warning if the worker-owner or traffic key in Consul points to the other side, or cannot be read
  */
-export async function warnIfReverted(
+export async function warnIfCutoverReverted(
   world: () => Pick<CutoverWorld, "switches">,
-  finished: Direction,
+  finished: CutoverDirection,
   { commands }: CutoverSettings,
 ): Promise<string | undefined> {
   const [side, again] = finished === "forward" ? ["legacy", commands.run] : ["Nomad", commands.rollBack];
   try {
-    if (!(await isReverted(world(), finished))) return undefined;
+    if (!(await isCutoverReverted(world(), finished))) return undefined;
     return `REVERTED SINCE: the worker or the traffic is now at ${side}. Check: ${commands.lease}; to repeat the procedure: ${again}`;
   } catch (error) {
     return `This is the ledger's record only. Could not check where the worker and the traffic are now (${(error as Error).message}): ${commands.lease}`;

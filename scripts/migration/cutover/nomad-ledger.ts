@@ -10,8 +10,14 @@ import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { Duration } from "../../../contracts/units";
 import type { NomadVariables } from "../../systems/nomad/variables";
 import { parseJson } from "../../command/json";
-import { createNextEntry, parseEntryChain, type LedgerEntry, type EntryBody, type LedgerHead } from "./ledger-entry";
-import { LedgerMoved, type HeldLock, type Ledger, type OtherLockHolder } from "./ledger";
+import {
+  createNextEntry,
+  parseEntryChain,
+  type LedgerEntry,
+  type LedgerEntryBody,
+  type LedgerHead,
+} from "./ledger-entry";
+import { LedgerConflictError, type HeldLedgerLock, type Ledger, type OtherLockHolder } from "./ledger";
 
 const ENTRY_PATH_PREFIX = `${CUTOVER_VARIABLES}/entry`;
 const LOCK_PATH = `${CUTOVER_VARIABLES}/lock`;
@@ -61,7 +67,7 @@ export class NomadLedger implements Ledger {
     );
   }
 
-  async append(after: LedgerHead, body: EntryBody): Promise<LedgerEntry> {
+  async append(after: LedgerHead, body: LedgerEntryBody): Promise<LedgerEntry> {
     const { variables, by } = this.options;
     const entry = createNextEntry(after, this.now().toISOString(), by, body);
     const path = entryPath(entry.number);
@@ -84,10 +90,10 @@ export class NomadLedger implements Ledger {
     }
     // If the response to an earlier attempt was lost, the existing variable already holds this run's entry.
     if (created || (await variables.read(path)).entry === text) return entry;
-    throw new LedgerMoved(entry.number);
+    throw new LedgerConflictError(entry.number);
   }
 
-  async lock(): Promise<HeldLock | OtherLockHolder> {
+  async lock(): Promise<HeldLedgerLock | OtherLockHolder> {
     const own = await this.acquire();
     if (own) return own;
     const staleLockId = this.findStaleLocalLock();
@@ -96,7 +102,7 @@ export class NomadLedger implements Ledger {
     return (await this.acquire()) ?? this.readHolder();
   }
 
-  private async acquire(): Promise<HeldLock | undefined> {
+  private async acquire(): Promise<HeldLedgerLock | undefined> {
     const { variables, by, pid, folder } = this.options;
     const id = randomUUID();
     if (
@@ -112,7 +118,7 @@ export class NomadLedger implements Ledger {
     return this.startRenewing(id);
   }
 
-  private startRenewing(id: string): HeldLock {
+  private startRenewing(id: string): HeldLedgerLock {
     const { variables } = this.options;
     const lost = new AbortController();
     const lose = (): void => {

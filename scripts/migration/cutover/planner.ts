@@ -2,7 +2,7 @@
  * Computes a cutover plan from the environment, the data move's verdict and the ledger. Planning performs no I/O and is
  * separate from execution, so a plan can be reviewed, saved and compared before anything changes.
  */
-import { ledgerHead, hashJson, type Direction, type LedgerEntry, type Plan } from "./ledger-entry";
+import { ledgerHead, hashJson, type CutoverDirection, type LedgerEntry, type Plan } from "./ledger-entry";
 import { replayLedger, type LedgerState } from "./state";
 import type { StepKind } from "./step";
 
@@ -12,7 +12,7 @@ export interface PlannedStep {
 }
 
 /** All steps of each direction, in execution order. */
-export type StepOrder = Readonly<Record<Direction, readonly PlannedStep[]>>;
+export type StepOrder = Readonly<Record<CutoverDirection, readonly PlannedStep[]>>;
 
 export interface GateVerdicts {
   /** Verdict of the "data-move" gate, or "none" if no verdict is recorded. */
@@ -27,7 +27,7 @@ export interface PlanInputs {
   readonly retired: boolean;
   readonly evidence: GateVerdicts;
   readonly entries: readonly LedgerEntry[];
-  readonly direction: Direction;
+  readonly direction: CutoverDirection;
   /** Whether a rollback also undoes the data move. */
   readonly data?: boolean;
   /**

@@ -8,13 +8,13 @@ import type { HeldClaim } from "../../procedure/claims";
 import { createTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { Steps } from "../../procedure/step";
-import { ledgerHead, EMPTY_LEDGER_HASH, type LedgerEntry, type EntryBody, type Plan } from "./ledger-entry";
+import { ledgerHead, EMPTY_LEDGER_HASH, type LedgerEntry, type LedgerEntryBody, type Plan } from "./ledger-entry";
 import type { Ledger, OtherLockHolder } from "./ledger";
 import { isCutoverHalfDone } from "./half-done";
 import { replayLedger } from "./state";
 import type { Step, StepContext, StepOutcome } from "./step";
 
-export interface ExecutionOptions<World> {
+export interface CutoverRunOptions<World> {
   readonly plan: Plan;
   readonly ledger: Ledger;
   /**
@@ -34,7 +34,7 @@ export interface ExecutionOptions<World> {
   readonly signal: AbortSignal;
 }
 
-export type ExecutionResult =
+export type CutoverRunResult =
   | { readonly outcome: "finished" }
   | {
       readonly outcome: "stopped";
@@ -55,7 +55,7 @@ export type ExecutionResult =
 
 /** Thrown to end the procedure early with an expected result, such as a failed gate. */
 class CutoverStopped extends Error {
-  constructor(readonly execution: ExecutionResult) {
+  constructor(readonly execution: CutoverRunResult) {
     super(execution.outcome);
   }
 }
@@ -65,7 +65,7 @@ class CutoverStopped extends Error {
  * @throws LedgerConflictError if the lock was lost and another process wrote to the ledger
  * @throws Error if the ledger is unreachable. The last step may not be recorded; rerunning the command repeats it
  */
-export async function runCutover<World>(options: ExecutionOptions<World>): Promise<ExecutionResult> {
+export async function runCutover<World>(options: CutoverRunOptions<World>): Promise<CutoverRunResult> {
   try {
     await runProcedure(defineCutoverProcedure(options), {
       signal: options.signal,
@@ -78,11 +78,11 @@ export async function runCutover<World>(options: ExecutionOptions<World>): Promi
   }
 }
 
-function defineCutoverProcedure<World>(options: ExecutionOptions<World>): Procedure<StepOutcome> {
+function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Procedure<StepOutcome> {
   const { plan, ledger, world, steps, triggers, accept } = options;
   const say = (line: string): void => options.say(`     ${line}`);
   const entries: LedgerEntry[] = [];
-  const record = async (body: EntryBody): Promise<void> =>
+  const record = async (body: LedgerEntryBody): Promise<void> =>
     void entries.push(await ledger.append(ledgerHead(entries), body));
 
   return {

@@ -4,7 +4,7 @@ import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { moveSettings } from "../data-move/settings";
 import { gvfxInvocation } from "../../command/invocation";
-import { commandHints } from "../../systems/connect";
+import { createCommandHints } from "../../systems/connect";
 import { leaseCommandHints } from "../../worker/lease-access";
 import { FAILOVER_BUDGET } from "./watch-progress";
 
@@ -95,8 +95,8 @@ export function cutoverSettings(env: Environment): CutoverSettings {
       coverage: `${gvfx} data coverage --gold`,
       backfill: `${gvfx} data backfill --gold`,
       sections: `${gvfx} sections`,
-      diff: commandHints(env).diffStack,
-      deploy: commandHints(env).deployStack,
+      diff: createCommandHints(env).diffStack,
+      deploy: createCommandHints(env).deployStack,
       seeLegacyWorker: lease.listLegacyWorkers,
     },
   };

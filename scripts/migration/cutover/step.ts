@@ -6,7 +6,7 @@ import type { Duration } from "../../../contracts/units";
 import type { Outcome } from "../../command/outcome";
 import type { DowntimeClaim } from "../downtime";
 import type { StepFacts } from "./ledger-entry";
-import type { StepText } from "../../procedure/step";
+import type { StepRunbookText } from "../../procedure/step";
 
 /**
  * A "check" step is read-only, and a resumed run repeats it unless a later change has started. A "change" step makes a
@@ -20,9 +20,9 @@ export type StepOutcome = Outcome & { readonly facts?: StepFacts };
  * Marks a step's outcome as having changed nothing, so that the step does not count towards a half-done cutover, which
  * keeps its claim.
  */
-export const markUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
+export const markOutcomeUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
 
-export interface Step<World, Id extends string = string> extends StepText {
+export interface Step<World, Id extends string = string> extends StepRunbookText {
   readonly id: Id;
   readonly kind: StepKind;
   /**

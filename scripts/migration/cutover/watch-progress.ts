@@ -39,7 +39,7 @@ interface TimeSpan {
  * Measures the healthy time and the failover budget breaches between `from` and `to`.
  * @param entries in any order; those before `from` only establish the verdicts at that time
  */
-export function measureWatch(
+export function computeWatchProgress(
   entries: readonly GuardianEntry[],
   { from, to }: TimeSpan,
   triggers: readonly string[],

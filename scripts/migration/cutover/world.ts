@@ -4,7 +4,7 @@
  */
 import type { Outcome } from "../../command/outcome";
 import type { HandoverResult } from "../../worker/handover";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 import type { DowntimeClaim } from "../downtime";
 import type { GuardianEntry } from "./guardian";
 import type { StepOutcome } from "./step";
@@ -27,7 +27,7 @@ export interface LegacyWorkerStatus {
 }
 
 /** Controls the app's processes on the legacy host. Every method throws if the host is unreachable. */
-export interface LegacyProcesses {
+export interface LegacyProcessControl {
   worker(): Promise<LegacyWorkerStatus>;
   /**
    * Verifies the identity of the process in the pid file, stops it, and waits until it has exited.
@@ -55,14 +55,18 @@ export interface WorkerLease {
    * Returns the side whose worker holds the lease, "other" if the holder's side is unknown, or undefined if the lease
    * is free.
    */
-  holder(): Promise<Side | "other" | undefined>;
+  holder(): Promise<CutoverSide | "other" | undefined>;
   /** Sets the worker's owner by check-and-set, and waits until that side's worker holds the lease. */
-  give(to: Side, options: { readonly legacyWorkerStopped: boolean }, signal: AbortSignal): Promise<HandoverResult>;
+  give(
+    to: CutoverSide,
+    options: { readonly legacyWorkerStopped: boolean },
+    signal: AbortSignal,
+  ): Promise<HandoverResult>;
   /**
    * Sets the worker's owner without waiting for the lease, for a side whose worker does not use it.
    * @throws Error if another client sets the owner concurrently
    */
-  assign(to: Side): Promise<void>;
+  assign(to: CutoverSide): Promise<void>;
   /**
    * Clears the worker's owner, and waits until the lease is free.
    * @throws Error if the lease is not released
@@ -72,7 +76,7 @@ export interface WorkerLease {
 
 /** A worker found in a machine's process list. */
 export interface WorkerProcess {
-  readonly side: Side;
+  readonly side: CutoverSide;
   /** The worker's location, such as "server-1, allocation 8a3f" or "legacy, process 4711". */
   readonly where: string;
   /** Number of connections that the worker's processes have to the exchange, or undefined if they cannot be listed. */
@@ -90,7 +94,7 @@ export interface WorkerInventory {
 export interface TrafficCheckResult {
   readonly requests: number;
   readonly failed: number;
-  readonly bySide: Readonly<Record<Side, number>>;
+  readonly bySide: Readonly<Record<CutoverSide, number>>;
 }
 
 export interface GuardianStatus {
@@ -111,7 +115,7 @@ export interface GuardianStatus {
 }
 
 export interface CutoverWorld {
-  readonly legacy: LegacyProcesses;
+  readonly legacy: LegacyProcessControl;
   readonly lease: WorkerLease;
   switches(): Promise<CutoverSwitches>;
   /**
@@ -129,7 +133,7 @@ export interface CutoverWorld {
   dataMove(): Promise<{ readonly verdict: string | undefined; readonly snapshot: string | undefined }>;
   /** Returns whether the snapshot file exists and passes validation. */
   isSnapshotIntact(path: string): Promise<boolean>;
-  smoke(side: Side, signal: AbortSignal): Promise<Outcome>;
+  smoke(side: CutoverSide, signal: AbortSignal): Promise<Outcome>;
   coverage(signal: AbortSignal): Promise<Outcome>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<Outcome>;
   workers(): Promise<WorkerInventory>;

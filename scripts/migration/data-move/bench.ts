@@ -11,7 +11,7 @@ import { Size } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import { errorMessage, formatColumns } from "../../command/format";
 import { writeDataset } from "../../data/dataset/write";
-import type { HaltEstimate } from "./estimate";
+import type { TradingHaltEstimate } from "./estimate";
 import type { MoveStatus } from "./status";
 import { run } from "../../systems/run";
 
@@ -78,7 +78,7 @@ async function fillPostgres(size: Size): Promise<string> {
  */
 function printHaltTimings(
   { steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus,
-  planned: HaltEstimate | null,
+  planned: TradingHaltEstimate | null,
 ): void {
   const estimates = [planned, estimate];
   const cells = (...seconds: readonly (number | undefined)[]): string[] => seconds.map((it) => it?.toFixed(0) ?? "");
@@ -100,7 +100,9 @@ async function main([convex = "477MiB", postgres = "0MiB"]: readonly string[]): 
   console.log(`Postgres: ${await fillPostgres(sizes.postgres)}`);
   console.log(`Convex: ${await fillConvex(sizes.convex)}`);
   const move = ["move", "--replace-everything", "--json"];
-  const { estimate } = JSON.parse(await runGvfxData([...move, "--dry-run"])) as { estimate: HaltEstimate | null };
+  const { estimate } = JSON.parse(await runGvfxData([...move, "--dry-run"])) as {
+    estimate: TradingHaltEstimate | null;
+  };
   const status = JSON.parse(await runGvfxData(move)) as MoveStatus;
   const load = loadavg().map((average) => average.toFixed(1));
   console.log(`${cpus().length} cores, ${(totalmem() / 2 ** 30).toFixed(0)} GiB; load average ${load.join(", ")}`);

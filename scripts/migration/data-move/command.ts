@@ -7,7 +7,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { createActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { withLocks } from "../../procedure/lock-lifetime";
@@ -24,10 +24,15 @@ import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
 import { MOVE_STEPS } from "./plan";
 import { moveSettings } from "./settings";
-import { refusalError, type MoveSettings } from "./step";
+import { createMoveRefusalError, type MoveSettings } from "./step";
 import { HALTED_BY_HAND_FLAG } from "./steps/freeze";
-import { describeSettingFindings, describeHaltEstimate, describeUnmovedObject, runPreflight } from "./steps/preflight";
-import { moveStatus, formatFreeze, formatStatus } from "./status";
+import {
+  describeSettingsComparison,
+  describeHaltEstimate,
+  describeSkippedTimescaleObject,
+  runPreflight,
+} from "./steps/preflight";
+import { moveStatus, formatFreezeDurations, formatStatus } from "./status";
 import type { MoveWorld } from "./world";
 
 export interface MoveDependencies extends CommandIo {
@@ -65,7 +70,7 @@ interface LockedMoveFolder {
 
 export function moveCommands(environment: () => Environment, io: MoveDependencies = {}): Command[] {
   const { world = createMoveWorld, folder: folderOf = (env) => movesFolder(env.name) } = io;
-  const run = createActionFactory(environment, io, {
+  const run = createCommandActionFactory(environment, io, {
     explain: explainConvexError,
     interrupt: {
       notice: ({ env }) =>
@@ -106,7 +111,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       const status = moveStatus(runOptions.journal.entries(), runOptions.settings, now());
       if (json) write(formatJson({ ...status, error: error === undefined ? null : explainConvexError(error) }));
       else if (error === undefined) write(formatStatus(status));
-      else logError([...formatFreeze(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
+      else logError([...formatFreezeDurations(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
     };
     try {
       await what();
@@ -163,14 +168,14 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           const unfinished =
             last && ["open", "undoing"].includes(replayJournal(last.journal.entries()).state) ? last.id : undefined;
           if (flags.dryRun && flags.resume)
-            throw refusalError([
+            throw createMoveRefusalError([
               `--dry-run and --resume are mutually exclusive. To check the move: ${settings.commands.move} status`,
             ]);
           const measurements = readMeasurements(storedMoves);
           if (flags.dryRun) return dryRun(task, await open(flags), flags, measurements);
           if (flags.resume && !unfinished) await releaseEndedMoveClaims(storedMoves, (await open(flags)).keys);
           if (flags.resume !== (unfinished !== undefined))
-            throw refusalError([
+            throw createMoveRefusalError([
               unfinished
                 ? `the data move ${unfinished} is unfinished. Fix: resume it (${settings.commands.resume}) or undo it (${settings.commands.undo}). ` +
                   `See: ${settings.commands.move} status`
@@ -184,13 +189,13 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           if (!start)
             journal.append({ event: "start", move: id, environment: env.name, options: toMoveOptions(flags, opened) });
           else if (start.event === "start" && start.options.app !== opened.app.name)
-            throw refusalError([
+            throw createMoveRefusalError([
               `the data move ${id} was started with the app's functions from ${start.options.app}, ` +
                 `but would resume with ${opened.app.name}. Fix: use the same source (--app-source, dataMove.app), or undo it: ` +
                 `${settings.commands.undo}`,
             ]);
           if (replayJournal(journal.entries()).state === "undoing")
-            throw refusalError([
+            throw createMoveRefusalError([
               `the data move ${id} is being undone. Fix: finish the undo: ${settings.commands.undo}`,
             ]);
           say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
@@ -227,7 +232,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       ...(flags.acceptMixedNumbers && !begun.acceptMixedNumbers ? ["--accept-mixed-numbers"] : []),
     ];
     if (added.length > 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         `the data move ${id} was started without ${added.join(" and ")}, and resumes with its original options, ` +
           `so ${added.length > 1 ? "they" : "it"} would be ignored. ` +
           `Fix: omit ${added.length > 1 ? "them" : "it"}, or undo and start over: ${commands.undo}; ` +
@@ -270,9 +275,9 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           "",
           ...describeHaltEstimate(findings, settings),
           "",
-          ...(leftBehind ?? []).map(describeUnmovedObject),
-          ...describeSettingFindings(findings),
-          problems.length === 0 ? "No problems found. Nothing was changed." : refusalError(problems).message,
+          ...(leftBehind ?? []).map(describeSkippedTimescaleObject),
+          ...describeSettingsComparison(findings),
+          problems.length === 0 ? "No problems found. Nothing was changed." : createMoveRefusalError(problems).message,
         ].join("\n"),
     );
     return problems.length === 0 ? EXIT.ok : EXIT.failed;
@@ -332,12 +337,12 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
         withMovesLocked(task, command.optsWithGlobals<MoveFlags>().appSource, async ({ folder, open }) => {
           const { env, progress, say, signal, now } = task;
           const last = findLastMove(listStoredMoves(folder, now));
-          if (!last) throw refusalError([`no data move of "${env.name}" was started on this machine`]);
+          if (!last) throw createMoveRefusalError([`no data move of "${env.name}" was started on this machine`]);
           const { id, journal } = last;
           const { state } = replayJournal(journal.entries());
-          if (state === "undone") throw refusalError([`the data move ${id} is already undone`]);
+          if (state === "undone") throw createMoveRefusalError([`the data move ${id} is already undone`]);
           if (state === "finished" && !giveUpNewWrites)
-            throw refusalError([
+            throw createMoveRefusalError([
               `the data move ${id} is finished, and the legacy processes have written to the platform's Convex since. ` +
                 `To undo it and discard those writes: ${moveSettings(env).commands.undo} --give-up-new-writes; to keep them: ` +
                 `export the data and import it into legacy's Convex (docs/guides/data-move.md)`,

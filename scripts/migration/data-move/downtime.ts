@@ -1,7 +1,7 @@
 /** Computes how long each step of a data move may keep the worker stopped before the guardian pages. */
 import { Duration } from "../../../contracts/units";
-import type { Downtime } from "../../procedure/step";
-import { latestEstimate } from "./measurements";
+import type { PlannedDowntime } from "../../procedure/step";
+import { latestHaltEstimate } from "./measurements";
 import { MOVE_STEPS } from "./plan";
 import type { Step, StepContext } from "./step";
 
@@ -31,11 +31,11 @@ export function allowedDowntime(
   { id }: Step,
   { settings, optionalFact: maybe }: StepContext,
   reason: string,
-): Downtime | undefined {
+): PlannedDowntime | undefined {
   if (stepIndex(id) < stepIndex("stop") || stepIndex(id) > stepIndex("writing")) return undefined;
   if (id === "writing") return { reason, atMost: settings.writesWithin };
   const trial = maybe("trial");
-  const estimated = latestEstimate({ trial, preflight: maybe("preflight") })?.steps.find(({ step }) => step === id);
+  const estimated = latestHaltEstimate({ trial, preflight: maybe("preflight") })?.steps.find(({ step }) => step === id);
   const seconds = Math.max(
     TRIAL_EXPORT_MULTIPLIER * (trial?.seconds ?? 0),
     ESTIMATE_MULTIPLIER * (estimated?.seconds ?? 0),

@@ -1,18 +1,18 @@
 /** Formats the estimate of a data move's trading halt for the terminal. */
 import { formatElapsed, formatTable } from "../../command/format";
-import type { HaltEstimate, StepEstimate } from "./estimate";
+import type { TradingHaltEstimate, StepEstimate } from "./estimate";
 import type { MoveSettings } from "./step";
 
 const formatBytes = (bytes: number): string =>
   bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 
-export function formatEstimateSummary({ seconds, size: { convexBytes, postgresBytes } }: HaltEstimate): string {
+export function formatEstimateSummary({ seconds, size: { convexBytes, postgresBytes } }: TradingHaltEstimate): string {
   const postgres = postgresBytes > 0 ? ` and ${formatBytes(postgresBytes)} in Postgres` : "";
   return `Estimated trading halt: ${formatElapsed(seconds * 1_000)}, for ${formatBytes(convexBytes)} in Convex${postgres}`;
 }
 
 export function formatEstimate(
-  estimate: HaltEstimate,
+  estimate: TradingHaltEstimate,
   { quietFor, ordersWithin, writesWithin }: Pick<MoveSettings, "quietFor" | "ordersWithin" | "writesWithin">,
 ): string[] {
   const { steps, fixedSeconds } = estimate;

@@ -14,19 +14,19 @@ export interface DataSize {
 }
 
 /** The steps whose duration depends on the size of the data. */
-export const DATA_STEPS = ["export", "import", "validate", "compare", "timescale", "evidence"] as const;
-export type DataStep = (typeof DATA_STEPS)[number];
+export const SIZE_DEPENDENT_STEPS = ["export", "import", "validate", "compare", "timescale", "evidence"] as const;
+export type SizeDependentStep = (typeof SIZE_DEPENDENT_STEPS)[number];
 
 /** The data size and step durations that one move measured in this environment. */
 export interface MoveMeasurement {
   readonly move: string;
   readonly size: DataSize;
   /** Duration of each step. `trial` is one export of legacy's Convex. */
-  readonly seconds: Readonly<Partial<Record<DataStep | "trial", number>>>;
+  readonly seconds: Readonly<Partial<Record<SizeDependentStep | "trial", number>>>;
 }
 
 export interface StepEstimate {
-  readonly step: DataStep;
+  readonly step: SizeDependentStep;
   readonly seconds: number;
   /**
    * The estimate's source: the same step in an earlier move ("move"), a trial export plus reference rates for the rest
@@ -37,7 +37,7 @@ export interface StepEstimate {
   readonly measuredBy?: string;
 }
 
-export interface HaltEstimate {
+export interface TradingHaltEstimate {
   /**
    * Time from enabling the kill switch to restoring it, assuming that no order is open and the worker writes as soon as
    * it starts.
@@ -54,7 +54,7 @@ const GB = 1e9;
  * Reference rates in seconds per GB, measured with `npm run bench:move` on two cores against a test double of Convex.
  */
 const EXPORT_SECONDS_PER_GB = 40;
-const REFERENCE_RATES: Readonly<Record<DataStep, { exports: number; convex: number; postgres: number }>> = {
+const REFERENCE_RATES: Readonly<Record<SizeDependentStep, { exports: number; convex: number; postgres: number }>> = {
   export: { exports: 1, convex: 25, postgres: 0 },
   import: { exports: 0, convex: 240, postgres: 0 },
   validate: { exports: 0, convex: 30, postgres: 0 },
@@ -77,19 +77,19 @@ export const snapshotBytes = (tables: readonly SnapshotTable[], files: SnapshotF
  * Estimates the duration of the trading halt, in total and per step.
  * @param measurements of earlier moves, newest first
  */
-export function estimateHalt(
+export function estimateTradingHalt(
   size: DataSize,
   quietFor: Duration,
   measurements: readonly MoveMeasurement[],
-): HaltEstimate {
-  const steps = DATA_STEPS.map((step) => estimateStep(step, size, measurements))
+): TradingHaltEstimate {
+  const steps = SIZE_DEPENDENT_STEPS.map((step) => estimateStep(step, size, measurements))
     .filter(({ seconds }) => seconds > 0)
     .map((step) => ({ ...step, seconds: Math.ceil(step.seconds) }));
   const fixedSeconds = Math.ceil(quietFor.milliseconds / 1_000) + FIXED_OVERHEAD_SECONDS;
   return { seconds: steps.reduce((sum, { seconds }) => sum + seconds, fixedSeconds), size, steps, fixedSeconds };
 }
 
-function estimateStep(step: DataStep, size: DataSize, measurements: readonly MoveMeasurement[]): StepEstimate {
+function estimateStep(step: SizeDependentStep, size: DataSize, measurements: readonly MoveMeasurement[]): StepEstimate {
   const reference = (of: DataSize): number => referenceSeconds(step, of, referenceExportSeconds(of));
   const earlier = scaleMeasurement(step, size, measurements, reference);
   if (earlier) return { step, basis: "move", ...earlier };
@@ -101,7 +101,11 @@ function estimateStep(step: DataStep, size: DataSize, measurements: readonly Mov
 
 const referenceExportSeconds = ({ convexBytes }: DataSize): number => (EXPORT_SECONDS_PER_GB * convexBytes) / GB;
 
-function referenceSeconds(step: DataStep, { convexBytes, postgresBytes }: DataSize, exportSeconds: number): number {
+function referenceSeconds(
+  step: SizeDependentStep,
+  { convexBytes, postgresBytes }: DataSize,
+  exportSeconds: number,
+): number {
   const { exports, convex, postgres } = REFERENCE_RATES[step];
   return exports * exportSeconds + (convex * convexBytes + postgres * postgresBytes) / GB;
 }

@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { parseJson } from "../../command/json";
-import type { StepContext, StepTime } from "./step";
+import type { StepContext, StepTimestamps } from "./step";
 
 /** ISO 8601 timestamps of the freeze's milestones. Each is undefined until it is reached. */
 export interface FreezeTimes {
@@ -18,8 +18,8 @@ export interface FreezeTimes {
   readonly over: string | undefined;
 }
 
-export function freezeTimes(times: readonly StepTime[]): FreezeTimes {
-  const time = (step: string): StepTime | undefined => times.find((it) => it.step === step);
+export function freezeTimes(times: readonly StepTimestamps[]): FreezeTimes {
+  const time = (step: string): StepTimestamps | undefined => times.find((it) => it.step === step);
   return {
     halted: time("halt-trading")?.began,
     stopped: time("stop")?.began,
@@ -35,7 +35,7 @@ export const secondsBetween = (from: string | undefined, to: string | undefined)
  * Returns the move's evidence record as JSON, without secrets. A Consul value holds up to 512 KiB, and each table adds
  * about 150 bytes.
  */
-export function evidenceRecord(context: StepContext): string {
+export function buildMoveEvidenceRecord(context: StepContext): string {
   const { move, environment, world, fact, optionalFact: maybe, settings } = context;
   const snapshot = fact("export");
   const times = context.times();

@@ -4,8 +4,8 @@
  */
 import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
 import type { KillSwitch } from "../../systems/app/trading";
-import type { WriterProcess } from "../../systems/legacy/types";
-import type { HaltEstimate } from "./estimate";
+import type { DatabaseWriterProcess } from "../../systems/legacy/types";
+import type { TradingHaltEstimate } from "./estimate";
 
 /** An env file in the legacy checkout, and the keys in it that the move changes. */
 export interface EnvFile {
@@ -16,7 +16,7 @@ export interface EnvFile {
 export interface MoveFacts {
   readonly preflight: {
     /** The legacy processes that were running before the move, and are restarted after it. */
-    readonly running: readonly WriterProcess[];
+    readonly running: readonly DatabaseWriterProcess[];
     /** Env files that set CONVEX_URL, or TIMESCALE_URL if that database is moved too. Highest precedence first. */
     readonly envFiles: readonly EnvFile[];
     /** Number of rows in the platform's Convex before the move. */
@@ -29,10 +29,10 @@ export interface MoveFacts {
     /** Timescale's continuous aggregates and policies, which are not moved. */
     readonly leftBehind?: readonly string[];
     /** The estimated trading halt. Omitted if the data's size could not be read. */
-    readonly estimate?: HaltEstimate;
+    readonly estimate?: TradingHaltEstimate;
   };
   /** Duration of a trial export of legacy's Convex, and the halt estimate derived from it. */
-  readonly trial: { readonly seconds: number | null; readonly estimate?: HaltEstimate };
+  readonly trial: { readonly seconds: number | null; readonly estimate?: TradingHaltEstimate };
   readonly "keep-target": {
     /**
      * File name, on the legacy host, of the dump of the platform's Postgres. Undefined if that database had no tables.

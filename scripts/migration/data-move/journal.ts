@@ -49,12 +49,12 @@ export type JournalEntry = { readonly at: string } & (
   | { readonly event: "finished" }
 );
 type WithoutTimestamp<T> = T extends JournalEntry ? Omit<T, "at"> : never;
-export type NewEntry = WithoutTimestamp<JournalEntry>;
+export type NewJournalEntry = WithoutTimestamp<JournalEntry>;
 
 export interface Journal {
   entries(): readonly JournalEntry[];
   /** Appends an entry, and returns once it is written to disk. */
-  append(entry: NewEntry): void;
+  append(entry: NewJournalEntry): void;
 }
 
 const JOURNAL_FILE = "journal.jsonl";
@@ -83,7 +83,7 @@ export class JournalFile implements Journal {
     return this.lines.entries();
   }
 
-  append(entry: NewEntry): void {
+  append(entry: NewJournalEntry): void {
     this.lines.append({ at: this.now().toISOString(), ...entry } as JournalEntry);
   }
 }

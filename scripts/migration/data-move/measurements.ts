@@ -1,5 +1,5 @@
 /** Extracts data sizes and step durations from the journals of the moves stored on this machine. */
-import { DATA_STEPS, snapshotBytes, type HaltEstimate, type MoveMeasurement } from "./estimate";
+import { SIZE_DEPENDENT_STEPS, snapshotBytes, type TradingHaltEstimate, type MoveMeasurement } from "./estimate";
 import type { MoveFacts } from "./facts";
 import type { JournalEntry } from "./journal";
 import type { StoredMove } from "./stored-moves";
@@ -14,17 +14,19 @@ export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journa
  * Returns the halt estimate of the trial export, or else that of the preflight. Journals from earlier releases have
  * neither.
  */
-export function latestEstimate(facts: Partial<Pick<MoveFacts, "preflight" | "trial">>): HaltEstimate | undefined {
+export function latestHaltEstimate(
+  facts: Partial<Pick<MoveFacts, "preflight" | "trial">>,
+): TradingHaltEstimate | undefined {
   return facts.trial?.estimate ?? facts.preflight?.estimate;
 }
 
 function extractMeasurement(move: string, entries: readonly JournalEntry[]): MoveMeasurement | undefined {
   const { done, times } = replayJournal(entries);
   const facts: Partial<MoveFacts> = Object.fromEntries(done);
-  const estimated = latestEstimate(facts)?.size;
+  const estimated = latestHaltEstimate(facts)?.size;
   const convexBytes = facts.export ? snapshotBytes(facts.export.tables, facts.export.files) : estimated?.convexBytes;
   if (convexBytes === undefined) return undefined;
-  const seconds = DATA_STEPS.flatMap((step) => {
+  const seconds = SIZE_DEPENDENT_STEPS.flatMap((step) => {
     // Ignore a retried step: its duration includes waiting for the operator, or omits work done by the first attempt.
     if (entries.filter((entry) => entry.event === "begin" && entry.step === step).length !== 1) return [];
     const time = times.find((it) => it.step === step);

@@ -11,19 +11,19 @@ import { openClaims } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { secretStoreName } from "../../systems/secret-store";
 import { findStoredSecret } from "../../systems/secrets";
-import { LEGACY } from "../../systems/machines";
+import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { runScript } from "../../systems/ssh";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 import { diffSnapshots } from "../../data/snapshot/diff";
 import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../systems/legacy/variables";
 import type { Clock, MoveWorld } from "./world";
 import { Interrupted } from "../../command/errors";
-import { createAnnouncer } from "./world/announce";
+import { createFreezeAnnouncer } from "./world/announce";
 import { createLegacyApiClient } from "../../systems/app/trading";
 import { resolveAppSource } from "./world/app-source";
 import { createCachingValidator } from "./world/snapshot-validator";
-import { createConvexSide } from "./world/convex-side";
-import { createHostImportsReader } from "./world/host-convex";
+import { createConvexAdminClient } from "./world/convex-side";
+import { createRemoteConvexImportLister } from "./world/host-convex";
 import { createMoveConsulKeys } from "./world/keys";
 import { connectToLegacyHost } from "../../systems/legacy/connect";
 import { createTimescaleMover } from "./world/timescale";
@@ -49,7 +49,7 @@ export async function createMoveWorld(
   { checkout, acceptMixedNumbers, progress, say, signal }: MoveWorldOptions,
 ): Promise<MoveWorld> {
   const { env, variables } = connection;
-  const machine = connection.machine(LEGACY);
+  const machine = connection.machine(LEGACY_MACHINE_NAME);
   const childVariables = withoutCredentials(variables);
   const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: childVariables });
   const { legacy, dataMove } = env;
@@ -58,9 +58,9 @@ export async function createMoveWorld(
   const hostValue = async (key: string): Promise<string | undefined> =>
     (await readEffectiveEnvValues(host, dataMove, [key]))[key];
   const check = createCachingValidator({ progress, signal, acceptMixedNumbers });
-  const open = (side: Side): Promise<ConvexClients> => createConvexClients(connection, side, { signal, say });
+  const open = (side: CutoverSide): Promise<ConvexClients> => createConvexClients(connection, side, { signal, say });
   const convex = (opened: ConvexClients): MoveWorld["source"] =>
-    createConvexSide(opened, {
+    createConvexAdminClient(opened, {
       recordFolder: dataFolder(env, "imports"),
       criticalTables: dataMove.criticalTables,
       check,
@@ -79,7 +79,7 @@ export async function createMoveWorld(
     ),
     source: convex(legacySide),
     target: convex(platformSide),
-    importsFromHost: createHostImportsReader({
+    importsFromHost: createRemoteConvexImportLister({
       checkout: legacy.checkout,
       adminKey: () => platformSide.instance.access.adminKey(),
       run,
@@ -123,7 +123,7 @@ export async function createMoveWorld(
         }),
         run,
       }),
-    announce: createAnnouncer({
+    announce: createFreezeAnnouncer({
       alerts: env.alerts,
       reach: (url) => reachableAlertUrl(connection, url),
       environment: env.name,

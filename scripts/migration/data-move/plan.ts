@@ -1,7 +1,14 @@
 /** The steps of a data move, in execution order. */
 import type { MoveFacts } from "./facts";
 import type { Step } from "./step";
-import { closeRunsStep, compareStep, exportStep, importStep, copyTimescaleStep, validateStep } from "./steps/data";
+import {
+  closeIngestionRunsStep,
+  compareStep,
+  exportStep,
+  importStep,
+  copyTimescaleStep,
+  validateStep,
+} from "./steps/data";
 import {
   haltTradingStep,
   recordKillSwitchStep,
@@ -19,10 +26,10 @@ import {
 } from "./steps/prepare";
 import {
   recordEvidenceStep,
-  completeRecordStep,
+  finalizeEvidenceRecordStep,
   resumeTradingStep,
   startWritersStep,
-  switchUrlStep,
+  switchDatabaseUrlsStep,
   verifyWritesStep,
 } from "./steps/thaw";
 
@@ -45,12 +52,12 @@ export const MOVE_STEPS: readonly Step<keyof MoveFacts>[] = [
   validateStep,
   compareStep,
   copyTimescaleStep,
-  closeRunsStep,
+  closeIngestionRunsStep,
   recordEvidenceStep,
-  switchUrlStep,
+  switchDatabaseUrlsStep,
   // From here on, an undo discards new writes.
   startWritersStep,
   verifyWritesStep,
   resumeTradingStep,
-  completeRecordStep,
+  finalizeEvidenceRecordStep,
 ];

@@ -15,7 +15,7 @@ import type { MoveFacts } from "./facts";
 import type { Journal } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import {
-  HALT_AGAIN_STEP,
+  UNDO_TRADING_HALT_STEP,
   hasOnlyRunReadOnlySteps,
   isMoveHalfDone,
   hasOnlyRunPreflight,
@@ -23,8 +23,8 @@ import {
   hasThawStarted,
 } from "./state";
 import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/freeze";
-import { requireSourceUnchanged, requireLegacyOwner } from "./steps/safety-checks";
-import { refusalError, type MoveSettings, type Step, type StepContext } from "./step";
+import { requireSourceUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
+import { createMoveRefusalError, type MoveSettings, type Step, type StepContext } from "./step";
 import type { MoveWorld } from "./world";
 import type { KillSwitch } from "../../systems/app/trading";
 
@@ -132,25 +132,25 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function preconditions(): Promise<void> {
     if (hasThawStarted(journalState) && !giveUpNewWrites && journalState.state !== "undoing")
-      throw refusalError([
+      throw createMoveRefusalError([
         `the thaw has begun, so the legacy processes may have written to the platform's Convex, ` +
           `and an undo would lose those rows. Fix: resume the move (${settings.commands.resume}); ` +
           `or undo it and discard them: ${settings.commands.undo} --give-up-new-writes`,
       ]);
     if (!hasThawStarted(journalState) && haltedByHand)
-      throw refusalError([
+      throw createMoveRefusalError([
         `${HALTED_BY_HAND_FLAG} is for an undo after the thaw; until then the move keeps trading halted. Fix: ${settings.commands.undo}`,
       ]);
-    await requireLegacyOwner(world, settings);
+    await requireLegacyOwnsWorkerAndTraffic(world, settings);
   }
 
   async function planUndo(): Promise<Steps<UndoResult>> {
-    const halts = hasThawStarted(journalState) && !journalState.undone.has(HALT_AGAIN_STEP);
+    const halts = hasThawStarted(journalState) && !journalState.undone.has(UNDO_TRADING_HALT_STEP);
     // Legacy's own Convex has had no writers since the freeze, so it can be verified before any process is stopped.
     if (halts) await requireSourceUnchanged(context);
     if (journalState.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
-      id: HALT_AGAIN_STEP,
+      id: UNDO_TRADING_HALT_STEP,
       title: "undo: Halt trading, and reconcile open orders",
       run: async () => ({ killSwitch: await haltTradingForUndo(context, haltedByHand) }),
     };
@@ -170,7 +170,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
       async run() {
         // Check again that legacy owns the worker: its processes have restarted since the first check, and the worker
         // may have been handed over to Nomad.
-        if (step.undoAfterRestart) await requireLegacyOwner(world, settings);
+        if (step.undoAfterRestart) await requireLegacyOwnsWorkerAndTraffic(world, settings);
         return (await step.undo?.(context)) === "left" ? { left: true } : {};
       },
     };
@@ -205,7 +205,7 @@ async function runUnderClaim<Result>(
  */
 async function requireClaim(scope: LockScope): Promise<void> {
   if ((await scope.takeClaim())?.lost.aborted)
-    throw refusalError([
+    throw createMoveRefusalError([
       "this move's claim was removed from Consul, so another command may change who writes. Find out who removed it, and resume the move",
     ]);
 }

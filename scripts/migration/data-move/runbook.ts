@@ -1,9 +1,9 @@
 /** Generates the data move's runbook from the steps that the command runs. */
-import { FOOTER } from "../../build/runbooks/pages";
+import { GENERATED_PAGE_FOOTER } from "../../build/runbooks/pages";
 import { MOVE_STEPS } from "./plan";
-import type { MoveSettings, Phase } from "./step";
+import type { MoveSettings, MovePhase } from "./step";
 
-const PHASE_DESCRIPTIONS: Readonly<Record<Phase, string>> = {
+const PHASE_DESCRIPTIONS: Readonly<Record<MovePhase, string>> = {
   prepare: "Legacy keeps trading. An undo removes the copied variables.",
   freeze: "Trading is halted, and nothing is written once the worker and API have stopped. An undo loses nothing.",
   thaw: "Legacy writes to the platform's Convex. An undo needs `--give-up-new-writes`, and keeps those writes only in a file.",
@@ -49,6 +49,6 @@ export function renderDataMoveRunbook({ commands }: MoveSettings): string {
     "## Verification",
     "",
     `\`${commands.move} status\` reports \`finished\`, and how long trading was halted. Continue with the [cutover](cutover.md).`,
-    ...FOOTER,
+    ...GENERATED_PAGE_FOOTER,
   ].join("\n");
 }

@@ -1,14 +1,14 @@
 /** Derives a data move's state by replaying its journal. Performs no I/O. */
 import type { JournalEntry } from "./journal";
 import { MOVE_STEPS } from "./plan";
-import type { StepTime } from "./step";
+import type { StepTimestamps } from "./step";
 import type { KillSwitch } from "../../systems/app/trading";
 
 /**
  * Journal id of the step that halts trading again when a move is undone after the legacy processes have restarted (the
  * thaw phase).
  */
-export const HALT_AGAIN_STEP = "halt-again";
+export const UNDO_TRADING_HALT_STEP = "halt-again";
 
 export type MoveState = "open" | "undoing" | "undone" | "finished";
 
@@ -22,7 +22,7 @@ export interface JournalState {
   readonly targetLeftInPlace: boolean;
   /** An operator's emergency stop (kill switch) that the undo found in the platform's Convex. */
   readonly emergencyStop: KillSwitch | undefined;
-  readonly times: readonly StepTime[];
+  readonly times: readonly StepTimestamps[];
   /** The last failure, unless the move has made progress since. */
   readonly failure: { readonly step: string; readonly message: string } | undefined;
 }

@@ -1,9 +1,9 @@
 /** Summarizes a data move's status, and formats it for the terminal. */
 import { formatElapsed } from "../../command/format";
-import type { HaltEstimate } from "./estimate";
+import type { TradingHaltEstimate } from "./estimate";
 import type { JournalEntry } from "./journal";
-import { latestEstimate } from "./measurements";
-import { HALT_AGAIN_STEP, replayJournal, hasThawStarted, type JournalState } from "./state";
+import { latestHaltEstimate } from "./measurements";
+import { UNDO_TRADING_HALT_STEP, replayJournal, hasThawStarted, type JournalState } from "./state";
 import { MOVE_STEPS } from "./plan";
 import { freezeTimes, secondsBetween } from "./evidence-record";
 import type { MoveSettings } from "./step";
@@ -28,7 +28,7 @@ export interface MoveStatus {
   /** How long the legacy worker and API were stopped, so far or in total. */
   readonly stoppedSeconds: number | undefined;
   /** The trading halt that was estimated before the freeze. */
-  readonly estimate: HaltEstimate | undefined;
+  readonly estimate: TradingHaltEstimate | undefined;
   readonly next: readonly string[];
 }
 
@@ -54,7 +54,7 @@ export function moveStatus(
     entries.find((entry) => entry.event === "undo-begin" && entry.step === step)?.at;
   // An undo after the thaw phase halts trading and stops the processes a second time. The second halt is measured from
   // the completion of `UNDO_TRADING_HALT_STEP`.
-  const again = { halted: undoneAt(HALT_AGAIN_STEP), stopped: undoBegan("start") };
+  const again = { halted: undoneAt(UNDO_TRADING_HALT_STEP), stopped: undoBegan("start") };
   const from = { halted: again.halted ?? freeze.halted, stopped: again.stopped ?? freeze.stopped };
   const until = {
     halted: undoneAt("halt-trading") ?? (again.halted === undefined ? freeze.over : undefined),
@@ -88,7 +88,7 @@ export function moveStatus(
     },
     haltedSeconds: secondsBetween(from.halted, until.halted ?? open),
     stoppedSeconds: secondsBetween(from.stopped, until.stopped ?? open),
-    estimate: latestEstimate(Object.fromEntries(done)),
+    estimate: latestHaltEstimate(Object.fromEntries(done)),
     next: nextCommands(journalState, commands),
   };
 }
@@ -119,7 +119,7 @@ export function formatStatus(status: MoveStatus): string {
         ({ title, state, seconds: took }) =>
           `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatElapsed(took * 1_000)}`}`,
       ),
-    ...formatFreeze(status),
+    ...formatFreezeDurations(status),
     ...(status.failure
       ? [
           `  stopped at "${MOVE_STEPS.find(({ id }) => id === status.failure?.step)?.title ?? status.failure.step}": ${status.failure.message}`,
@@ -132,7 +132,7 @@ export function formatStatus(status: MoveStatus): string {
 /**
  * Formats how long the processes were stopped and trading was halted, and highlights either if it is still in effect.
  */
-export function formatFreeze({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
+export function formatFreezeDurations({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
   const line = (what: string, took: number | undefined, isOngoing: boolean): string[] =>
     took === undefined
       ? []

@@ -65,7 +65,7 @@ export interface StepContext {
   /** Returns how many times a step has been started, including the current attempt. */
   attempts(step: keyof MoveFacts): number;
   /** Returns when each step started and completed, for the evidence record. */
-  times(): readonly StepTime[];
+  times(): readonly StepTimestamps[];
   /** Returns the path of a file in the move's local folder. */
   file(name: string): string;
   readonly progress: Progress;
@@ -74,7 +74,7 @@ export interface StepContext {
   readonly signal: AbortSignal;
 }
 
-export interface StepTime {
+export interface StepTimestamps {
   readonly step: string;
   /** When the step's first attempt started, as an ISO 8601 timestamp. */
   readonly began: string;
@@ -86,12 +86,12 @@ export interface StepTime {
  * A phase of the data move. Legacy keeps trading during "prepare", and is halted during "freeze". From "thaw" on, the
  * legacy processes may write to the platform's Convex, so an undo loses those writes.
  */
-export type Phase = "prepare" | "freeze" | "thaw";
+export type MovePhase = "prepare" | "freeze" | "thaw";
 
 export interface Step<K extends keyof MoveFacts = keyof MoveFacts> {
   readonly id: K;
   readonly title: string;
-  readonly phase: Phase;
+  readonly phase: MovePhase;
   /**
    * Whether the step changes neither legacy nor the platform.
    * @default false
@@ -115,7 +115,7 @@ export interface Step<K extends keyof MoveFacts = keyof MoveFacts> {
  * @param problems each states what is wrong, why it matters and how to fix it
  * @param next what to do once all problems are fixed
  */
-export function refusalError(problems: readonly string[], next?: string): UserError {
+export function createMoveRefusalError(problems: readonly string[], next?: string): UserError {
   const list = problems.map((problem) => `  - ${problem}`);
   const lines = problems.length > 1 ? [`${problems.length} problems:`, ...list] : problems;
   return new UserError([...lines, ...(next === undefined ? [] : [`  ${next}`])].join("\n"), { problems });

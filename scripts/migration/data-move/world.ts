@@ -2,16 +2,16 @@
  * Interfaces to the systems that a data move inspects and changes. world/ implements them for real machines, and tests
  * implement them in memory.
  */
-import type { Halt } from "../../../runtime/guardian/halt-record";
+import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import type { HeldClaim } from "../../procedure/claims";
-import type { Side } from "../../systems/sides";
+import type { CutoverSide } from "../../systems/sides";
 import type { SnapshotReport, TableDiff } from "../../data/snapshot/types";
 import type { LegacyHost } from "../../systems/legacy/types";
 import type { LegacyApi } from "../../systems/app/trading";
 
 /** An admin client for legacy's or the platform's Convex. */
-export interface ConvexSide {
-  readonly side: Side;
+export interface ConvexAdminClient {
+  readonly side: CutoverSide;
   readonly address: string;
   /**
    * Checks connectivity and credentials.
@@ -84,7 +84,7 @@ export interface MoveEvidence {
 export interface MoveConsulKeys {
   owners(): Promise<SideAssignments>;
   /** Returns the operator's trading halt, if one is active. */
-  halt(): Promise<Halt | undefined>;
+  halt(): Promise<TradingHalt | undefined>;
   /** Returns the verdict and record of the "data-move" gate. */
   evidence(): Promise<MoveEvidence>;
   /** Returns the evidence keys that the Consul token may not write. Changes nothing. */
@@ -136,7 +136,7 @@ export interface TimescaleMover {
    */
   copy(): Promise<void>;
   /** Returns each table's row count, and a hash of its rows that is independent of their order. */
-  fingerprint(side: Side): Promise<ReadonlyMap<string, { readonly rows: number; readonly hash: string }>>;
+  fingerprint(side: CutoverSide): Promise<ReadonlyMap<string, { readonly rows: number; readonly hash: string }>>;
   /**
    * Backs up the target's tables to a dump file in the legacy checkout. The file is written atomically.
    * @returns the file's path on the legacy host
@@ -151,8 +151,8 @@ export interface TimescaleMover {
 export interface MoveWorld {
   readonly host: LegacyHost;
   readonly api: LegacyApi;
-  readonly source: ConvexSide;
-  readonly target: ConvexSide;
+  readonly source: ConvexAdminClient;
+  readonly target: ConvexAdminClient;
   readonly snapshots: SnapshotOperations;
   readonly keys: MoveConsulKeys;
   readonly app: AppSource;

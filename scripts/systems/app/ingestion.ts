@@ -12,7 +12,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import { Unreachable, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
-import type { Side } from "../sides";
+import type { CutoverSide } from "../sides";
 import { requestApp } from "./request";
 
 /**
@@ -58,7 +58,7 @@ const summarySchema = z.array(z.looseObject({ pair: z.string() }));
  * @param side the deployment (legacy or Nomad) that a gateway at `address` should route to.
  * @default the one that currently serves user traffic
  */
-export function createIngestionClient(address: string, token: string | undefined, side?: Side): IngestionClient {
+export function createIngestionClient(address: string, token: string | undefined, side?: CutoverSide): IngestionClient {
   return {
     address,
     async ingest({ pair, intervals, maxBatches }, signal) {

@@ -5,22 +5,22 @@ import { AGENT_CONFIG_PATH } from "../../../contracts/trading";
 import { Duration } from "../../../contracts/units";
 import {
   CIRCUIT_BREAKER_REASON,
-  FALLBACK_CONFIG_ID,
-  formatSwitchReason,
+  FALLBACK_AGENT_CONFIG_ID,
+  formatKillSwitchReason,
   KILL_SWITCH_PATH,
-  parseSwitchReason,
+  parseKillSwitchReason,
   isKillSwitchLatched,
-  SWITCH_REASON_PREFIX,
-  type Halt,
+  KILL_SWITCH_REASON_PREFIX,
+  type TradingHalt,
   type KillSwitch,
 } from "../../../runtime/guardian/halt-record";
 import { requireJson } from "../http";
 import type { SqlDatabase } from "../legacy/psql";
-import type { Side } from "../sides";
+import type { CutoverSide } from "../sides";
 import { requestApp } from "./request";
-import { agentConfigSchema } from "./trading";
+import { tradingAgentConfigSchema } from "./trading";
 
-export interface KillSwitchReading extends KillSwitch {
+export interface KillSwitchWithPendingOrders extends KillSwitch {
   /**
    * Age in seconds of each live order that the exchange has not answered yet. Includes every order that passed the kill
    * switch, because the app stores a trade as "placed" before its last check of the switch, and updates that status
@@ -35,19 +35,19 @@ export type KillSwitchAction =
    * Turns the kill switch on. If it is already held on for another reason, that reason is kept unless `overwrite` is
    * set.
    */
-  | { readonly kind: "enable"; readonly halt: Halt; readonly overwrite: boolean }
+  | { readonly kind: "enable"; readonly halt: TradingHalt; readonly overwrite: boolean }
   /** Turns the kill switch off, but only if a trading halt turned it on. */
   | { readonly kind: "clear" };
 
 /**
  * Applies an action to the kill switch.
  * @returns the stored state after the action
- * @throws AgentConfigMissing, or Error if that state is unknown
+ * @throws TradingAgentConfigMissing, or Error if that state is unknown
  */
-export type KillSwitchClient = (action: KillSwitchAction, signal: AbortSignal) => Promise<KillSwitchReading>;
+export type KillSwitchClient = (action: KillSwitchAction, signal: AbortSignal) => Promise<KillSwitchWithPendingOrders>;
 
 /** The app has never stored a configuration in this database. Its default is a disabled agent in paper mode. */
-export class AgentConfigMissing extends Error {}
+export class TradingAgentConfigMissing extends Error {}
 
 /**
  * Maximum age of a pending order: Bun's request to the exchange times out after five minutes. An older "placed" trade
@@ -75,7 +75,7 @@ const readingSchema = z.object({
 export function createApiKillSwitchClient(
   address: string,
   token: () => Promise<string | undefined>,
-  side?: Side,
+  side?: CutoverSide,
 ): KillSwitchClient {
   return async (action, signal) => {
     const options = { token: await token(), headers: { "x-ops-role": "operator", "x-actor": "gvfx" }, signal };
@@ -88,14 +88,15 @@ export function createApiKillSwitchClient(
     // Read the kill switch from the trading agent's configuration, where a database failure shows as a recognizable
     // fallback ID. The kill switch's own GET route would report that failure as "off".
     const read = async (): Promise<KillSwitch> => {
-      const config = agentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
-      if (config.id === FALLBACK_CONFIG_ID) throw new Error(`the API at ${address} cannot read its database`);
+      const config = tradingAgentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
+      if (config.id === FALLBACK_AGENT_CONFIG_ID) throw new Error(`the API at ${address} cannot read its database`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     };
     const before = await read();
     if (action.kind === "enable" && (action.overwrite || !isKillSwitchLatched(before)))
-      await send(KILL_SWITCH_PATH, { enabled: true, reason: formatSwitchReason(action.halt) });
-    if (action.kind === "clear" && parseSwitchReason(before.reason)) await send(KILL_SWITCH_PATH, { enabled: false });
+      await send(KILL_SWITCH_PATH, { enabled: true, reason: formatKillSwitchReason(action.halt) });
+    if (action.kind === "clear" && parseKillSwitchReason(before.reason))
+      await send(KILL_SWITCH_PATH, { enabled: false });
     const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
     const ages = data.map(({ created_at }) => (Date.now() - Date.parse(created_at)) / 1_000 || 0);
     // Read the kill switch after the trades: a database failure yields an empty trade list, and only this read detects
@@ -113,7 +114,7 @@ export function createSqlKillSwitchClient(open: (signal: AbortSignal) => SqlData
   return async (action, signal) => {
     const database = open(signal);
     const [row] = await database.query(killSwitchSql(action));
-    if (row === undefined) throw new AgentConfigMissing(`${database.address} has no configuration of the app`);
+    if (row === undefined) throw new TradingAgentConfigMissing(`${database.address} has no configuration of the app`);
     return readingSchema.parse(JSON.parse(row));
   };
 }
@@ -130,11 +131,11 @@ WHERE id = (SELECT id ${newest}) AND (${condition});`;
   const change =
     action.kind === "enable"
       ? update(
-          `true, ${sqlTextExpression(formatSwitchReason(action.halt))}`,
+          `true, ${sqlTextExpression(formatKillSwitchReason(action.halt))}`,
           `${action.overwrite} OR NOT kill_switch OR kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
         )
       : action.kind === "clear"
-        ? update("false, NULL", `starts_with(kill_switch_reason, '${SWITCH_REASON_PREFIX}')`)
+        ? update("false, NULL", `starts_with(kill_switch_reason, '${KILL_SWITCH_REASON_PREFIX}')`)
         : "";
   return `SET lock_timeout = '5s';
 SELECT to_regclass('agent_configurations') IS NOT NULL AS present \\gset

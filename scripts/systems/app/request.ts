@@ -1,7 +1,7 @@
 /** Requests to the app's API, frontend and RL service. */
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { request, type HttpResponse, type RequestOptions } from "../http";
-import type { Side } from "../sides";
+import type { CutoverSide } from "../sides";
 
 /** The frontend proxies paths below this prefix to the API, and adds the token. */
 export const FRONTEND_PROXY_PREFIX = "/api/backend";
@@ -13,7 +13,7 @@ interface AppRequest extends Omit<RequestOptions, "body"> {
    * Makes the gateway route a read or a backfill to this deployment (legacy or Nomad).
    * @default the one that currently serves user traffic
    */
-  readonly side?: Side;
+  readonly side?: CutoverSide;
   /** The request body, sent as JSON with the POST method. */
   readonly body?: object;
 }

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import { FALLBACK_CONFIG_ID } from "../../../runtime/guardian/halt-record";
+import { FALLBACK_AGENT_CONFIG_ID } from "../../../runtime/guardian/halt-record";
 import { request, UnexpectedResponse, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
 
@@ -17,7 +17,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
 const OPEN_TRADE_STATUSES = ["placed", "partial"] as const;
 
 const agentsSchema = z.array(z.object({ id: z.string() }));
-export const agentConfigSchema = z.object({
+export const tradingAgentConfigSchema = z.object({
   id: z.string(),
   kill_switch: z.boolean(),
   kill_switch_reason: z.string().nullish(),
@@ -69,17 +69,17 @@ export function createLegacyApiClient(
     },
     async agents() {
       const response = await send("GET", "/agents");
-      if (response.status === 500) throw new TradingImpossible("GET /agents answers with status 500");
+      if (response.status === 500) throw new TradingStoreUnavailable("GET /agents answers with status 500");
       return parseResponse(response, agentsSchema, "the legacy API's /agents").map(({ id }) => id);
     },
     async killSwitch(): Promise<KillSwitch> {
       const config = parseResponse(
         await send("GET", "/agent/config"),
-        agentConfigSchema,
+        tradingAgentConfigSchema,
         "the legacy API's /agent/config",
       );
-      if (config.id === FALLBACK_CONFIG_ID)
-        throw new TradingImpossible(`GET /agent/config answers its fallback, "${FALLBACK_CONFIG_ID}"`);
+      if (config.id === FALLBACK_AGENT_CONFIG_ID)
+        throw new TradingStoreUnavailable(`GET /agent/config answers its fallback, "${FALLBACK_AGENT_CONFIG_ID}"`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     },
     async setKillSwitch(agent, { enabled, reason }) {
@@ -135,8 +135,8 @@ export interface OpenTrade {
 }
 
 /** The app cannot read its kill switch, and therefore cannot trade: its agent store is failing or not configured. */
-export class TradingImpossible extends Error {
-  override readonly name = "TradingImpossible";
+export class TradingStoreUnavailable extends Error {
+  override readonly name = "TradingStoreUnavailable";
 }
 
 /** The app's API on the legacy host. */

@@ -23,7 +23,7 @@ const CONNECT_TIMEOUT = Duration.seconds(3);
 /**
  * Thrown when Consul omits keys from a response, instead of returning an error, because the token may not read them.
  */
-export class KeysHidden extends Error {}
+export class KeysHiddenByAcl extends Error {}
 
 /** The token may not read or write a key. */
 export class AccessDenied extends Error {}
@@ -75,13 +75,13 @@ export class ConsulCluster {
     return found && { value: found.Value ?? "", index: found.ModifyIndex };
   }
 
-  /** Reads keys in one transaction. A missing key has index 0. @throws KeysHidden */
+  /** Reads keys in one transaction. A missing key has index 0. @throws KeysHiddenByAcl */
   async readAll(...keys: readonly string[]): Promise<z.output<typeof entrySchema>["KV"][]> {
     const what = `Consul's ${keys.length === 1 ? "key" : "keys"} ${keys.join(" and ")}`;
     // With "get", a missing key would fail the whole transaction.
     const reads = JSON.stringify(keys.map((Key) => ({ KV: { Verb: "get-or-empty", Key } })));
     const { Results } = readSchema.parse(requireJson(await this.send("PUT", "/v1/txn?consistent", reads), what));
-    if (Results?.length !== keys.length) throw new KeysHidden(`the token may not read ${what}`);
+    if (Results?.length !== keys.length) throw new KeysHiddenByAcl(`the token may not read ${what}`);
     return Results.map(({ KV }) => KV);
   }
 

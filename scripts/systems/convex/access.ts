@@ -3,19 +3,19 @@ import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
 import { withoutCredentials } from "../credentials";
 import type { Connection } from "../connection";
-import { commandHints } from "../connect";
-import { LOGIN_ENVIRONMENT, wrapInCheckout, loginCommand } from "../legacy/shell";
-import { LEGACY } from "../machines";
+import { createCommandHints } from "../connect";
+import { LOGIN_ENVIRONMENT_SCRIPT, wrapToRunInCheckout, wrapInLoginEnvironment } from "../legacy/shell";
+import { LEGACY_MACHINE_NAME } from "../machines";
 import { runScript } from "../ssh";
-import type { Side } from "../sides";
-import { parseAdminKeyInstance } from "./admin-key";
-import { adminKeyStore } from "./admin-key-store";
+import type { CutoverSide } from "../sides";
+import { parseAdminKeyInstanceName } from "./admin-key";
+import { openAdminKeyStore } from "./admin-key-store";
 
 /** Environment variable that supplies the legacy admin key when no command on the legacy host can print it. */
-export const LEGACY_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
+export const LEGACY_ADMIN_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
 
 export interface ConvexAccess {
-  readonly side: Side;
+  readonly side: CutoverSide;
   /** Base URL as reached from this machine, without a trailing slash. */
   readonly address: string;
   /**
@@ -33,17 +33,20 @@ export interface ConvexAccess {
  * Returns the address and admin key accessors for the legacy or the platform's Convex.
  * @throws Error when the lab is not up, or does not publish Convex's port
  */
-export function convexAccess(connection: Connection, side: Side): ConvexAccess {
+export function createConvexAccess(connection: Connection, side: CutoverSide): ConvexAccess {
   const cached = memoize(
-    side === "legacy" ? () => readLegacyKey(connection) : async () => (await adminKeyStore(connection).read()).key,
+    side === "legacy" ? () => readLegacyKey(connection) : async () => (await openAdminKeyStore(connection).read()).key,
   );
   return {
     side,
     address: convexAddress(connection, side),
     adminKey: cached,
-    log: side === "nomad" ? `its log (${commandHints(connection.env).log(JOBS.convex)})` : "its log on the legacy host",
+    log:
+      side === "nomad"
+        ? `its log (${createCommandHints(connection.env).log(JOBS.convex)})`
+        : "its log on the legacy host",
     instanceName: async () =>
-      side === "nomad" ? connection.env.dataPlane.convexInstance : parseAdminKeyInstance(await cached())!,
+      side === "nomad" ? connection.env.dataPlane.convexInstance : parseAdminKeyInstanceName(await cached())!,
   };
 }
 
@@ -51,14 +54,14 @@ export function convexAccess(connection: Connection, side: Side): ConvexAccess {
  * Returns the URL of the legacy or the platform's Convex, as reached from the operator's machine.
  * @throws Error when a lab does not publish its port
  */
-export function convexAddress({ env, urls }: Connection, side: Side): string {
+export function convexAddress({ env, urls }: Connection, side: CutoverSide): string {
   const { dataPlane, legacy, nodes, ports } = env;
   const node = nodes.find(({ name }) => name === dataPlane.node)!;
   const url = new URL(legacy.convexUrl);
   const service =
     side === "legacy"
       ? {
-          name: LEGACY,
+          name: LEGACY_MACHINE_NAME,
           address: legacy.host.tailnetAddress,
           port: Number(url.port || 80),
           url: legacy.convexUrl.replace(/\/+$/, ""),
@@ -80,13 +83,13 @@ function memoize(load: () => Promise<string>): () => Promise<string> {
 }
 
 async function readLegacyKey({ env, variables, machine }: Connection): Promise<string> {
-  const given = variables[LEGACY_KEY_VARIABLE]?.trim();
+  const given = variables[LEGACY_ADMIN_KEY_VARIABLE]?.trim();
   if (given) {
-    if (parseAdminKeyInstance(given) === undefined)
+    if (parseAdminKeyInstanceName(given) === undefined)
       throw new ProblemError(
         "no-admin-key",
-        { variable: LEGACY_KEY_VARIABLE },
-        `${LEGACY_KEY_VARIABLE} is not in the format of an admin key, <instance>|01…; get it from the legacy host, where the image's ./generate_admin_key.sh prints it`,
+        { variable: LEGACY_ADMIN_KEY_VARIABLE },
+        `${LEGACY_ADMIN_KEY_VARIABLE} is not in the format of an admin key, <instance>|01…; get it from the legacy host, where the image's ./generate_admin_key.sh prints it`,
       );
     return given;
   }
@@ -94,23 +97,23 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
   const { convexAdminKey } = commands;
   if (!convexAdminKey)
     throw new Error(
-      `${LEGACY_KEY_VARIABLE} is not set, and the environment names no command that prints the key (legacy.commands.convexAdminKey), ` +
+      `${LEGACY_ADMIN_KEY_VARIABLE} is not set, and the environment names no command that prints the key (legacy.commands.convexAdminKey), ` +
         `so legacy's Convex cannot be read; export the variable, or add the command, ` +
         `for example: docker compose exec -T backend ./generate_admin_key.sh`,
     );
-  const lines = await runScript(machine(LEGACY), loginUserScript(checkout, convexAdminKey), {
+  const lines = await runScript(machine(LEGACY_MACHINE_NAME), buildRunAsLoginUserScript(checkout, convexAdminKey), {
     variables: withoutCredentials(variables),
   });
   // Convex's generate_admin_key.sh prints a heading before the key.
-  const key = lines.map((line) => line.trim()).findLast((line) => parseAdminKeyInstance(line) !== undefined);
+  const key = lines.map((line) => line.trim()).findLast((line) => parseAdminKeyInstanceName(line) !== undefined);
   if (!key)
     throw new Error(
       `"${convexAdminKey}" on the legacy host printed no admin key (<instance>|01…) in ${lines.length} lines; ` +
-        `run it there by hand in ${checkout}, or export ${LEGACY_KEY_VARIABLE}`,
+        `run it there by hand in ${checkout}, or export ${LEGACY_ADMIN_KEY_VARIABLE}`,
     );
   return key;
 }
 
 /** Returns a script that runs a command in the checkout as the login user, with the PATH of that user's login shell. */
-export const loginUserScript = (checkout: string, command: string): string =>
-  wrapInCheckout(checkout, `${LOGIN_ENVIRONMENT}\n${loginCommand(command)}`);
+export const buildRunAsLoginUserScript = (checkout: string, command: string): string =>
+  wrapToRunInCheckout(checkout, `${LOGIN_ENVIRONMENT_SCRIPT}\n${wrapInLoginEnvironment(command)}`);

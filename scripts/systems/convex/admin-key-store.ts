@@ -1,7 +1,13 @@
 /** Derives the admin key of the platform's Convex from its instance secret, and keeps the key in the secret store. */
 import { ProblemError } from "../../../contracts/problem";
 import type { Connection } from "../connection";
-import { SecretDenied, secretLocation, secretStoreName, secretTokenVariable, type SecretStore } from "../secret-store";
+import {
+  SecretAccessDenied,
+  secretDisplayPath,
+  secretStoreName,
+  secretTokenVariable,
+  type SecretStore,
+} from "../secret-store";
 import { computeAdminKey, decryptAdminKey, parseInstanceSecret } from "./admin-key";
 
 const SECRET_PATH = "data/convex";
@@ -19,9 +25,9 @@ export interface AdminKeyStore {
 }
 
 /** Opens the admin key's entry in the environment's secret store. @throws MissingCredential */
-export function adminKeyStore(connection: Connection): AdminKeyStore {
+export function openAdminKeyStore(connection: Connection): AdminKeyStore {
   const { env } = connection;
-  const [secretPath, keyPath] = [secretLocation(env, SECRET_PATH), secretLocation(env, KEY_PATH)];
+  const [secretPath, keyPath] = [secretDisplayPath(env, SECRET_PATH), secretDisplayPath(env, KEY_PATH)];
   const secrets = connection.secrets(`read ${secretPath}, from which Convex's admin key is derived`);
   const instance = env.dataPlane.convexInstance;
   return {
@@ -61,7 +67,7 @@ async function readField(store: SecretStore, path: string, name: string): Promis
   try {
     return (await store.read(path))?.fields[name];
   } catch (error) {
-    if (error instanceof SecretDenied) return DENIED;
+    if (error instanceof SecretAccessDenied) return DENIED;
     throw error;
   }
 }

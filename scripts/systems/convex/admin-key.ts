@@ -12,7 +12,7 @@ const SECRET_LENGTH = 32;
 const TAG_LENGTH = 16;
 
 /** The contents of a decrypted admin key. */
-export interface AdminKeyIdentity {
+export interface DecryptedAdminKey {
   readonly instance: string;
   /** When the key was issued. */
   readonly issued: Date;
@@ -66,7 +66,7 @@ export function computeAdminKey(
 }
 
 /** Decrypts a key; undefined when it is malformed or belongs to another secret. */
-export function decryptAdminKey(key: string, secret: Buffer): AdminKeyIdentity | undefined {
+export function decryptAdminKey(key: string, secret: Buffer): DecryptedAdminKey | undefined {
   const { instance, hex } = splitAdminKey(key) ?? {};
   if (instance === undefined || hex === undefined) return undefined;
   const bytes = Buffer.from(hex, "hex");
@@ -107,7 +107,7 @@ function parseVarintFields(message: Uint8Array): ReadonlyMap<number, bigint> {
 }
 
 /** Returns the instance name in an admin key; undefined if the text is not in the key format. */
-export function parseAdminKeyInstance(key: string): string | undefined {
+export function parseAdminKeyInstanceName(key: string): string | undefined {
   return splitAdminKey(key)?.instance;
 }
 

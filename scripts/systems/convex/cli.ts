@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { chmod, cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import type { ConvexAccess } from "./access";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
@@ -36,7 +36,7 @@ const MAX_RECENT_LINES = 20;
 const KILL_TIMEOUT_MS = 5_000;
 
 export interface CliDependencies {
-  readonly variables: Variables;
+  readonly variables: ProcessEnvVariables;
   readonly signal?: AbortSignal;
   /** Receives each line that the CLI prints, with the admin key redacted. */
   readonly onLine?: (line: string) => void;
@@ -70,7 +70,7 @@ export interface ConvexCli {
   removeEnvironment(name: string): Promise<void>;
 }
 
-export function convexCli(access: ConvexAccess, io: CliDependencies): ConvexCli {
+export function createConvexCli(access: ConvexAccess, io: CliDependencies): ConvexCli {
   const run = (args: readonly string[], project: TemporaryProject, input?: string) =>
     runCli(access, args, project, io, input);
   return {

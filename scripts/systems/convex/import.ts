@@ -9,7 +9,7 @@ import { Unreachable } from "../http";
 import type { ConvexCli } from "./cli";
 import { ConvexFailure } from "./api";
 import type { ConvexInstance, ImportStatus } from "./instance";
-import { UploadRecords, uploadSnapshot, type SnapshotFile, type UploadOptions } from "./upload";
+import { UploadProgressStore, uploadSnapshot, type SnapshotFile, type UploadOptions } from "./upload";
 
 /** Delay between import status checks. Short, because an operator watches the progress. */
 const POLL_INTERVAL = Duration.ms(500);
@@ -20,7 +20,7 @@ const LOG_INTERVAL_MS = 5_000;
  */
 const MAX_POLL_TIMEOUTS = 10;
 
-export interface TargetContents {
+export interface ImportTargetContents {
   /** The non-empty tables, sorted by name. */
   readonly tables: readonly { readonly name: string; readonly documents: number }[];
   /** Whether the target has any stored files. */
@@ -38,7 +38,7 @@ export interface ImportOptions extends Omit<UploadOptions, "records"> {
    * Called before a pending import is confirmed; throw to refuse replacing the target's data. Not called for an import
    * that is already running, because that data is already partly replaced.
    */
-  readonly mayReplace?: (contents: TargetContents) => void;
+  readonly mayReplace?: (contents: ImportTargetContents) => void;
 }
 
 export interface ImportResult {
@@ -57,7 +57,7 @@ export class ImportFailed extends Error {
 }
 
 /** Returns the target's non-empty tables, and whether it has stored files. */
-export async function readTargetContents(instance: ConvexInstance): Promise<TargetContents> {
+export async function readImportTargetContents(instance: ConvexInstance): Promise<ImportTargetContents> {
   const tables = [...(await instance.counts())]
     .filter(([, documents]) => documents > 0)
     .map(([name, documents]) => ({ name, documents }));
@@ -74,7 +74,7 @@ export async function importSnapshot(
   snapshot: SnapshotFile,
   options: ImportOptions,
 ): Promise<ImportResult> {
-  const records = new UploadRecords(options.recordFolder);
+  const records = new UploadProgressStore(options.recordFolder);
   const name = await instance.access.instanceName();
   const known = (await records.read(name, instance.access.address, snapshot))?.importId;
   const earlier = known === undefined ? undefined : await instance.importStatus(known);
@@ -93,7 +93,7 @@ export async function importSnapshot(
   if (known !== undefined && earlier?.state !== "uploaded" && earlier?.state !== "waiting_for_confirmation")
     await records.remove(name, snapshot);
   await requireNoOtherImport(instance, known);
-  options.mayReplace?.(await readTargetContents(instance));
+  options.mayReplace?.(await readImportTargetContents(instance));
   const { importId, resumedParts } =
     earlier && (await records.read(name, instance.access.address, snapshot))
       ? { importId: earlier.id, resumedParts: 0 }
@@ -112,7 +112,7 @@ export async function importSnapshotWithCli(
   { mayReplace, progress = silentProgress }: Pick<ImportOptions, "mayReplace" | "progress">,
 ): Promise<void> {
   await requireNoOtherImport(instance, undefined);
-  mayReplace?.(await readTargetContents(instance));
+  mayReplace?.(await readImportTargetContents(instance));
   const step = progress.step(`import at ${instance.access.side} by the convex CLI`);
   try {
     await cli.importSnapshot(path);
@@ -137,7 +137,7 @@ async function waitForImport(
   instance: ConvexInstance,
   importId: string,
   snapshot: SnapshotFile,
-  records: UploadRecords,
+  records: UploadProgressStore,
   { progress = silentProgress, log: logMessage, signal, pollInterval: pollEvery = POLL_INTERVAL }: ImportOptions,
 ): Promise<Pick<ImportResult, "importId" | "written">> {
   const { side } = instance.access;

@@ -38,7 +38,7 @@ export interface StoredFile {
   readonly internalId: string | undefined;
 }
 
-export const storagePath = (internalId: string): string => `/api/storage/${internalId}`;
+export const storedFileUrlPath = (internalId: string): string => `/api/storage/${internalId}`;
 
 export class ConvexInstance extends ConvexApi {
   /** The backend's version. @throws Unreachable */
@@ -161,7 +161,7 @@ export class ConvexInstance extends ConvexApi {
   async hashFile(internalId: string): Promise<{ readonly sha256: string; readonly size: number } | undefined> {
     const hash = createHash("sha256");
     let size = 0;
-    const { status } = await request(`${this.access.address}${storagePath(encodeURIComponent(internalId))}`, {
+    const { status } = await request(`${this.access.address}${storedFileUrlPath(encodeURIComponent(internalId))}`, {
       signal: this.options.signal,
       responseTimeout: CHUNK_TIMEOUT,
       onData: (chunk) => {

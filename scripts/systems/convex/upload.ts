@@ -45,7 +45,7 @@ const lineSchema = z.discriminatedUnion("kind", [uploadHeaderSchema, partSchema,
 type UploadHeader = z.infer<typeof uploadHeaderSchema>;
 
 /** The locally saved progress of an upload. */
-export interface UploadRecord {
+export interface UploadProgressRecord {
   readonly head: UploadHeader;
   /** Tokens of the parts uploaded so far, in order. */
   readonly parts: readonly unknown[];
@@ -53,7 +53,7 @@ export interface UploadRecord {
   readonly importId: string | undefined;
 }
 
-export class UploadRecords {
+export class UploadProgressStore {
   /** @param folder the environment's record folder, .gvfx/<environment>/data/imports */
   constructor(private readonly folder: string) {}
 
@@ -62,7 +62,7 @@ export class UploadRecords {
   }
 
   /** Reads an upload's record; undefined if it is missing, unreadable, or for a different backend or snapshot. */
-  async read(instance: string, address: string, snapshot: SnapshotFile): Promise<UploadRecord | undefined> {
+  async read(instance: string, address: string, snapshot: SnapshotFile): Promise<UploadProgressRecord | undefined> {
     const file = this.file(instance, snapshot);
     if (!existsSync(file)) return undefined;
     const lines = (await readFile(file, "utf8")).split("\n").flatMap((text) => {
@@ -104,7 +104,7 @@ export class UploadRecords {
 }
 
 export interface UploadOptions {
-  readonly records: UploadRecords;
+  readonly records: UploadProgressStore;
   readonly progress?: Progress;
   readonly signal?: AbortSignal;
   /** Size of each part. @default 5 MiB, or larger if needed to stay under 10,000 parts */

@@ -77,7 +77,7 @@ export function isSameConvexValue(left: Value | undefined, right: Value | undefi
 }
 
 /** Names of the fields in which two documents differ, sorted. */
-export function differingFields(left: ConvexDocument, right: ConvexDocument): string[] {
+export function listDifferingFields(left: ConvexDocument, right: ConvexDocument): string[] {
   return [...new Set([...Object.keys(left), ...Object.keys(right)])]
     .filter((name) => !isSameConvexValue(left[name], right[name]))
     .sort();

@@ -4,7 +4,7 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { ConsulClient } from "../consul/client";
 import type { LabAccess } from "./credentials";
-import { labMachines, nomadServers, publishedAddress, type Machine } from "./machines";
+import { listLabMachines, filterNomadServers, findPublishedPortAddress, type Machine } from "./machines";
 import { NomadClient } from "../nomad/client";
 
 /**
@@ -21,13 +21,13 @@ export interface LabClients {
   readonly consul: ReadonlyMap<string, { readonly address: string; readonly client: ConsulClient }>;
 }
 
-export function labClients(env: Environment, lab: Lab, access: LabAccess): LabClients {
-  const machines = labMachines(env, lab);
+export function createLabClients(env: Environment, lab: Lab, access: LabAccess): LabClients {
+  const machines = listLabMachines(env, lab);
   const limits = { connectTimeout: CONNECT_TIMEOUT, responseTimeout: RESPONSE_TIMEOUT };
   const consul = machines
     .filter(({ role }) => role === "consul")
     .flatMap((machine) => {
-      const address = publishedAddress(machine, CLUSTER_PORTS.consulHttps);
+      const address = findPublishedPortAddress(machine, CLUSTER_PORTS.consulHttps);
       return address
         ? [
             [
@@ -59,7 +59,7 @@ export function labClients(env: Environment, lab: Lab, access: LabAccess): LabCl
 
 /** Returns the API URL of every Nomad server whose port is published. */
 export function nomadAddresses(machines: readonly Machine[]): string[] {
-  return nomadServers(machines)
-    .flatMap((machine) => publishedAddress(machine, CLUSTER_PORTS.nomadHttp) ?? [])
+  return filterNomadServers(machines)
+    .flatMap((machine) => findPublishedPortAddress(machine, CLUSTER_PORTS.nomadHttp) ?? [])
     .map((address) => `https://${address}`);
 }

@@ -3,23 +3,23 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
 import { readCredentials } from "../credentials";
-import type { Variables } from "../../command/io";
-import type { Engine } from "../docker";
+import type { ProcessEnvVariables } from "../../command/io";
+import type { DockerClient } from "../docker";
 import { NOMAD_TOKEN_OUTPUTS, type Connection } from "../connection";
-import { findMachine } from "../machines";
+import { findMachineSshTarget } from "../machines";
 import { NomadSecretStore } from "../nomad/secret-store";
 import { VaultClient } from "../vault";
 import { VaultSecretStore } from "../vault-secret-store";
 import { nomadAddresses } from "./clients";
 import {
   readHeadscaleApiKey,
-  exportedOperatorToken,
+  matchLabOperatorToken,
   readLabAccess,
   readStackOutputs,
-  withLabHostKeys,
+  addLabSshHostKeys,
 } from "./credentials";
-import { labMachines, publishedAddress } from "./machines";
-import { labProbeHosts } from "./probe-hosts";
+import { listLabMachines, findPublishedPortAddress } from "./machines";
+import { listLabProbeHosts } from "./probe-hosts";
 import { writeLabIdentityFile } from "./ssh-login";
 
 /**
@@ -33,12 +33,12 @@ const STATE_TIMEOUT = Duration.seconds(3);
 export function connectToLab(
   given: Environment,
   lab: Lab,
-  variables: Variables,
+  variables: ProcessEnvVariables,
   readFile: (path: string) => string,
-  engine: Engine,
+  engine: DockerClient,
 ): Connection {
-  const env = withLabHostKeys(given);
-  const machines = labMachines(env, lab);
+  const env = addLabSshHostKeys(given);
+  const machines = listLabMachines(env, lab);
   let controlKey: string | undefined;
   const isUp = (): boolean => readStackOutputs(env, "lab") !== undefined;
   const identityFile = (): string | undefined => (isUp() ? writeLabIdentityFile(env, lab) : undefined);
@@ -70,7 +70,7 @@ export function connectToLab(
       const { nomad } = readLabAccess(env);
       const { stack, output } = NOMAD_TOKEN_OUTPUTS[role];
       // Use the same Nomad token as an operator would, so that a missing ACL permission also fails in the lab.
-      const token = exportedOperatorToken(env, variables.NOMAD_TOKEN) ?? readStackOutputs(env, stack)?.[output]?.value;
+      const token = matchLabOperatorToken(env, variables.NOMAD_TOKEN) ?? readStackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
         throw new Error(
           `${stack} is not deployed in the lab, and this command needs its Nomad; bring it up with: npm run lab`,
@@ -92,7 +92,7 @@ export function connectToLab(
           : readStackOutputs(env, "cutover")?.["operator-consul-token"]?.value;
       const addresses = machines
         .filter(({ role }) => role === "consul")
-        .flatMap((machine) => publishedAddress(machine, CLUSTER_PORTS.consulHttps) ?? [])
+        .flatMap((machine) => findPublishedPortAddress(machine, CLUSTER_PORTS.consulHttps) ?? [])
         .map((address) => `https://${address}`);
       return {
         addresses: addresses.length > 0 ? addresses : [consul.address],
@@ -109,11 +109,11 @@ export function connectToLab(
       if (!vault) throw new Error(`"${env.name}" has no Vault`);
       return new VaultClient(vault.address, { ca: vault.caPem, ...transport }, vault.token);
     },
-    machine: (name) => findMachine(env, name, identityFile()),
+    machine: (name) => findMachineSshTarget(env, name, identityFile()),
     urls(what, services) {
       const published = services.flatMap(({ name, port }) => {
         const machine = machines.find((one) => one.name === name);
-        return (machine && publishedAddress(machine, port)) ?? [];
+        return (machine && findPublishedPortAddress(machine, port)) ?? [];
       });
       if (published.length > 0) return published.map((address) => `http://${address}`);
       throw new Error(
@@ -126,14 +126,14 @@ export function connectToLab(
       const machine = machines.find((one) => one.address === host);
       // A hostname or loopback address belongs to no lab machine, and needs no translation.
       if (!machine) return address;
-      const published = publishedAddress(machine, Number(port));
+      const published = findPublishedPortAddress(machine, Number(port));
       if (!published)
         throw new Error(
           `the lab does not publish port ${port} of ${machine.name}; add it to lab.published in environments/lab.ts`,
         );
       return published;
     },
-    probeHosts: () => labProbeHosts(env, lab, engine),
+    probeHosts: () => listLabProbeHosts(env, lab, engine),
     async workerState({ address, port }) {
       // Run curl in a lab container: allocation ports are only on the lab's network, which the host cannot reach under
       // Docker Desktop.

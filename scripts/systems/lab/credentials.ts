@@ -90,7 +90,7 @@ export function readLabAccess(env: Environment): LabAccess {
  * Returns `token` only if it is the lab's Nomad operator token, which the runbooks export. Any other token may belong
  * to another cluster.
  */
-export function exportedOperatorToken(env: Environment, token: string | undefined): string | undefined {
+export function matchLabOperatorToken(env: Environment, token: string | undefined): string | undefined {
   return token === readStackOutputs(env, "foundation")?.["operator-token"]?.value ? token : undefined;
 }
 
@@ -100,7 +100,7 @@ export function readHeadscaleApiKey(): string {
 }
 
 /** Adds a running lab's SSH host keys to the environment. Returns any other environment unchanged. */
-export function withLabHostKeys(env: Environment): Environment {
+export function addLabSshHostKeys(env: Environment): Environment {
   if (!env.lab || !readStackOutputs(env, "lab")) return env;
   const { hostKeys } = readLabAccess(env);
   const known = <T extends { readonly hostKey?: string }>(machine: string, ssh: T): T => ({

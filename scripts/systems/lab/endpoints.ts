@@ -1,11 +1,11 @@
 /** A lab's endpoints and their credentials. Tokens are shown only on request. */
 import { quoted } from "../../../contracts/shell";
 import type { Environment, Lab } from "../../../environments/schema";
-import type { OpenOptions } from "../connection";
+import type { OpenCommandOptions } from "../connection";
 import { readHeadscaleApiKey, readLabAccess, type LabAccess } from "./credentials";
-import { labMachines, publishedAddress } from "./machines";
-import { listSshEndpoints, writeSshLogin } from "./ssh-login";
-import { writeCa } from "./variables";
+import { listLabMachines, findPublishedPortAddress } from "./machines";
+import { listSshEndpoints, writeSshLoginFiles } from "./ssh-login";
+import { writeCaCertificateFile } from "./variables";
 
 /** Paths of the PEM files of the lab's two CAs. */
 export interface CaFiles {
@@ -15,7 +15,7 @@ export interface CaFiles {
   readonly nomad: string | undefined;
 }
 
-export interface EndpointSources {
+export interface LabEndpointDependencies {
   /** Reads the lab's credentials. @default from the Terraform states */
   readonly access?: (env: Environment) => LabAccess;
   /** Writes a PEM file and returns its path. @default into .gvfx/lab/ca */
@@ -32,10 +32,10 @@ export function formatPublishedEndpoints(
   ca: CaFiles,
   { tokens, ssh }: { readonly tokens: boolean; readonly ssh: readonly string[] },
 ): string {
-  const machines = labMachines(env, lab);
+  const machines = listLabMachines(env, lab);
   const on = (name: string, port: number): string | undefined => {
     const machine = machines.find((candidate) => candidate.name === name);
-    return machine && publishedAddress(machine, port);
+    return machine && findPublishedPortAddress(machine, port);
   };
   const nodes = env.nodes.map(({ name }) => name);
   const onNodes = (port: number): string =>
@@ -86,7 +86,7 @@ export function formatPublishedEndpoints(
 }
 
 /** Returns shell exports, including tokens, for the nomad, consul, vault and bao CLIs. */
-export function shellExports(
+export function formatLabShellExports(
   env: Environment,
   access: LabAccess,
   ca: CaFiles,
@@ -120,8 +120,12 @@ export function shellExports(
 export function formatLabEndpoints(
   env: Environment,
   section: Lab,
-  { tokens, env: exports }: OpenOptions,
-  { access = readLabAccess, writeCaFile = writeCa, writeSsh = writeSshLogin }: EndpointSources = {},
+  { tokens, env: exports }: OpenCommandOptions,
+  {
+    access = readLabAccess,
+    writeCaFile = writeCaCertificateFile,
+    writeSsh = writeSshLoginFiles,
+  }: LabEndpointDependencies = {},
 ): string {
   const credentials = access(env);
   const ca: CaFiles = {
@@ -129,6 +133,6 @@ export function formatLabEndpoints(
     nomad: credentials.nomad && writeCaFile("nomad", credentials.nomad.caPem),
   };
   return exports
-    ? shellExports(env, credentials, ca)
+    ? formatLabShellExports(env, credentials, ca)
     : formatPublishedEndpoints(env, section, credentials, ca, { tokens, ssh: writeSsh(env, section, credentials) });
 }

@@ -5,7 +5,7 @@ import type { CommandHints } from "../connection";
 const LAB_UP_COMMAND = "npm run lab";
 const GVFX_COMMAND = "npm run gvfx --";
 
-export function labHints(namespace: string): CommandHints {
+export function createLabCommandHints(namespace: string): CommandHints {
   return {
     deploy: LAB_UP_COMMAND,
     deployStack: () => LAB_UP_COMMAND,

@@ -28,7 +28,7 @@ export interface Machine {
 }
 
 /** Returns all lab machines in display order, nodes first. */
-export function labMachines(env: Environment, lab: Lab): Machine[] {
+export function listLabMachines(env: Environment, lab: Lab): Machine[] {
   const machine = (name: string, role: MachineRole, address: string): Machine => ({
     name,
     container: containerName(name),
@@ -61,12 +61,12 @@ export function labMachines(env: Environment, lab: Lab): Machine[] {
 }
 
 /** Machines that run a Nomad server. */
-export function nomadServers(machines: readonly Machine[]): Machine[] {
+export function filterNomadServers(machines: readonly Machine[]): Machine[] {
   return machines.filter(({ role }) => role === "node" || role === "witness");
 }
 
 /** Returns the loopback address of a machine's port; undefined if the port is not published. */
-export function publishedAddress(machine: Machine, port: number): string | undefined {
+export function findPublishedPortAddress(machine: Machine, port: number): string | undefined {
   const entry = machine.published.find((published) => published.port === port);
   return entry && `127.0.0.1:${entry.on}`;
 }

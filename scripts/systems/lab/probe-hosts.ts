@@ -6,10 +6,10 @@ import { EXIT, labMembers } from "../../../constructs/lab/members";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet } from "../../../constructs/tailnet/policy";
 import type { Environment, Lab } from "../../../environments/schema";
-import type { Engine } from "../docker";
-import type { ProbeHost } from "../connection";
+import type { DockerClient } from "../docker";
+import type { NetworkProbeHost } from "../connection";
 
-export function labProbeHosts(given: Environment, lab: Lab, engine: Engine): ProbeHost[] {
+export function listLabProbeHosts(given: Environment, lab: Lab, engine: DockerClient): NetworkProbeHost[] {
   const env = onTailnet(given);
   const { operators, operatorGroup, userGroup, userGroupMembers } = env.tailnet;
   const machines = tailnetMachines(env);

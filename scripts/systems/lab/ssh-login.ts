@@ -4,7 +4,7 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment, Lab } from "../../../environments/schema";
 import { replaceFile } from "../replace-file";
 import { readLabAccess, type LabAccess } from "./credentials";
-import { labMachines, publishedAddress } from "./machines";
+import { listLabMachines, findPublishedPortAddress } from "./machines";
 
 export const SSH_FOLDER = ".gvfx/lab/ssh";
 
@@ -17,8 +17,8 @@ export interface SshEndpoint {
 }
 
 export function listSshEndpoints(env: Environment, lab: Lab): SshEndpoint[] {
-  return labMachines(env, lab).flatMap((machine) => {
-    const address = publishedAddress(
+  return listLabMachines(env, lab).flatMap((machine) => {
+    const address = findPublishedPortAddress(
       machine,
       (machine.role === "legacy" ? lab.legacySshPort : undefined) ?? CLUSTER_PORTS.ssh,
     );
@@ -35,7 +35,7 @@ export function formatKnownHosts(endpoints: readonly SshEndpoint[], hostKeys: La
 }
 
 /** Writes the lab's SSH private key and known_hosts file, and returns the ssh options that use both files. */
-export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): string[] {
+export function writeSshLoginFiles(env: Environment, lab: Lab, access: LabAccess): string[] {
   const folder = resolve(SSH_FOLDER);
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];
   // Replace the files atomically: a concurrent ssh process may be reading them.
@@ -49,6 +49,6 @@ export function writeSshLogin(env: Environment, lab: Lab, access: LabAccess): st
  * @throws Error when the lab is not up
  */
 export function writeLabIdentityFile(env: Environment, lab: Lab): string {
-  writeSshLogin(env, lab, readLabAccess(env));
+  writeSshLoginFiles(env, lab, readLabAccess(env));
   return join(resolve(SSH_FOLDER), "id");
 }

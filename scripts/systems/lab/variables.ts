@@ -37,7 +37,7 @@ function terraformVariables(): Record<string, string | undefined> {
 export function providerCredentials(env: Environment, stack: string): Record<string, string> {
   if (stack === "lab") return {};
   const { consul, vault, nomad } = readLabAccess(env);
-  const caFile = writeCa("lab", consul.caPem);
+  const caFile = writeCaCertificateFile("lab", consul.caPem);
   const existing = {
     CONSUL_HTTP_TOKEN: consul.token,
     CONSUL_CACERT: caFile,
@@ -52,7 +52,7 @@ export function providerCredentials(env: Environment, stack: string): Record<str
 }
 
 /** Writes a CA certificate for programs that require a file, and returns its path. */
-export function writeCa(name: string, pem: string): string {
+export function writeCaCertificateFile(name: string, pem: string): string {
   const file = resolve(".gvfx/lab/ca", `${name}.pem`);
   replaceFile(file, pem);
   return file;

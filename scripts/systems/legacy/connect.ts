@@ -1,18 +1,18 @@
 /** Connects to an environment's legacy host and its database over SSH. */
 import { withoutCredentials } from "../credentials";
 import type { Connection } from "../connection";
-import { LEGACY } from "../machines";
+import { LEGACY_MACHINE_NAME } from "../machines";
 import { runScript } from "../ssh";
-import { type SqlDatabase, queryScript } from "./psql";
-import { checkoutRunner, type ScriptRunner } from "./shell";
+import { type SqlDatabase, buildSqlQueryScript } from "./psql";
+import { createCheckoutScriptRunner, type ScriptRunner } from "./shell";
 import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "./variables";
 import type { LegacyHost } from "./types";
-import { createLegacyHostClient, type HostCommands } from "./host";
+import { createLegacyHostClient, type LegacyProcessSettings } from "./host";
 
 /** Substring that identifies the lease program in a process's command line (docs/guides/legacy-lease.md). */
-export const LEASE_PROGRAM = "worker-lease";
+export const LEASE_PROGRAM_NAME = "worker-lease";
 
-export function hostCommands({ legacy, dataMove }: Connection["env"]): HostCommands {
+export function buildLegacyProcessSettings({ legacy, dataMove }: Connection["env"]): LegacyProcessSettings {
   const { checkout, pidFiles, commands } = legacy;
   return {
     checkout,
@@ -24,19 +24,19 @@ export function hostCommands({ legacy, dataMove }: Connection["env"]): HostComma
 }
 
 const createScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner => {
-  const machine = connection.machine(LEGACY);
+  const machine = connection.machine(LEGACY_MACHINE_NAME);
   const variables = withoutCredentials(connection.variables);
   return (script) => runScript(machine, script, { variables, signal });
 };
 
 /** Returns an SSH client for the legacy host. @throws Error when its host key is unknown */
 export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal): LegacyHost =>
-  createLegacyHostClient(hostCommands(connection.env), createScriptRunner(connection, signal));
+  createLegacyHostClient(buildLegacyProcessSettings(connection.env), createScriptRunner(connection, signal));
 
 /** Returns a client for the Postgres database in the legacy processes' TIMESCALE_URL. */
-export function legacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
+export function connectToLegacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove, legacy } = connection.env;
-  const run = checkoutRunner(createScriptRunner(connection, signal), legacy.checkout);
+  const run = createCheckoutScriptRunner(createScriptRunner(connection, signal), legacy.checkout);
   const host = connectToLegacyHost(connection, signal);
   return {
     address: "the database of TIMESCALE_URL on the legacy host",
@@ -44,7 +44,7 @@ export function legacyDatabase(connection: Connection, signal?: AbortSignal): Sq
       const { [TIMESCALE_URL_VARIABLE]: address = "" } = await readEffectiveEnvValues(host, dataMove, [
         TIMESCALE_URL_VARIABLE,
       ]);
-      return run(queryScript(address, sql));
+      return run(buildSqlQueryScript(address, sql));
     },
   };
 }
@@ -57,6 +57,6 @@ export async function findWorkersWithoutLease(connection: Connection): Promise<r
   if (connection.env.legacy.retired) return [];
   const { running, ours, strangers } = (await connectToLegacyHost(connection).inspect()).writers.worker;
   return [...(running && ours ? [running] : []), ...strangers]
-    .filter(({ args }) => !args.includes(LEASE_PROGRAM))
+    .filter(({ args }) => !args.includes(LEASE_PROGRAM_NAME))
     .map(({ pid, args }) => `process ${pid} (${args})`);
 }

@@ -2,28 +2,28 @@
 import { createHash } from "node:crypto";
 import type { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
-import { isDescendant, parseParents } from "./processes";
+import { isDescendant, parseParentPids } from "./processes";
 import { findReadinessProblems } from "./readiness";
-import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_SWITCHES } from "./variables";
+import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "./variables";
 import {
-  WRITER_ENTRY_FILES,
-  WRITER_PROCESSES,
+  DATABASE_WRITER_ENTRY_FILES,
+  DATABASE_WRITER_PROCESSES,
   type HostFile,
   type HostStatus,
   type LegacyHost,
-  type WriterProcess,
-  type WriterStatus,
+  type DatabaseWriterProcess,
+  type DatabaseWriterStatus,
 } from "./types";
 import {
-  inspectScript,
-  readFileScript,
-  checkUrlScript,
-  replaceFileScript,
-  startProcessScript,
-  stopProcessScript,
-  readEnvValuesScript,
+  buildHostInspectionScript,
+  buildReadFileScript,
+  buildCheckUrlScript,
+  buildReplaceFileScript,
+  buildStartProcessScript,
+  buildStopProcessScript,
+  buildReadEnvValuesScript,
 } from "./scripts";
-import { checkoutRunner, type ScriptRunner } from "./shell";
+import { createCheckoutScriptRunner, type ScriptRunner } from "./shell";
 
 /** Time allowed for a started process to appear. That normally takes under a second, but longer on a busy host. */
 const START_TIMEOUT_MS = 30_000;
@@ -31,25 +31,29 @@ const POLL_INTERVAL_MS = 500;
 /** Latin-1 maps bytes one to one, so an env file in any encoding is written back unchanged. */
 const BYTE_PRESERVING_ENCODING = "latin1";
 
-export interface HostCommands {
+export interface LegacyProcessSettings {
   readonly checkout: string;
-  readonly pidFiles: Readonly<Record<WriterProcess, string>>;
+  readonly pidFiles: Readonly<Record<DatabaseWriterProcess, string>>;
   /** The command that stops each database writer (the worker and the API); undefined to signal its PID instead. */
-  readonly stop: Readonly<Record<WriterProcess, string | undefined>>;
-  readonly start: Readonly<Record<WriterProcess, string>>;
+  readonly stop: Readonly<Record<DatabaseWriterProcess, string | undefined>>;
+  readonly start: Readonly<Record<DatabaseWriterProcess, string>>;
   /** Delay before SIGKILL, counted from SIGTERM or from the end of the stop command. */
   readonly grace: Duration;
 }
 
-export function createLegacyHostClient(commands: HostCommands, run: ScriptRunner): LegacyHost {
+export function createLegacyHostClient(commands: LegacyProcessSettings, run: ScriptRunner): LegacyHost {
   const { checkout, pidFiles, stop, start, grace } = commands;
-  const runInCheckout = checkoutRunner(run, checkout);
+  const runInCheckout = createCheckoutScriptRunner(run, checkout);
   const inspect = async (): Promise<HostStatus> =>
     parseHostStatus(
       await runInCheckout(
-        inspectScript(
-          WRITER_PROCESSES.map((name) => ({ name, pidFile: pidFiles[name], program: WRITER_ENTRY_FILES[name] })),
-          [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, ...TIMESCALE_SWITCHES],
+        buildHostInspectionScript(
+          DATABASE_WRITER_PROCESSES.map((name) => ({
+            name,
+            pidFile: pidFiles[name],
+            program: DATABASE_WRITER_ENTRY_FILES[name],
+          })),
+          [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, ...TIMESCALE_STORE_FLAGS],
         ),
       ),
       checkout,
@@ -58,12 +62,12 @@ export function createLegacyHostClient(commands: HostCommands, run: ScriptRunner
     inspect,
     checkReadiness: async ({ commands: others = [], files = [] }) =>
       findReadinessProblems(runInCheckout, await inspect(), {
-        commands: [...WRITER_PROCESSES.flatMap((name) => [start[name], stop[name] ?? []].flat()), ...others],
+        commands: [...DATABASE_WRITER_PROCESSES.flatMap((name) => [start[name], stop[name] ?? []].flat()), ...others],
         files,
       }),
-    reaches: async (url) => (await runInCheckout(checkUrlScript(url))).includes("yes"),
+    reaches: async (url) => (await runInCheckout(buildCheckUrlScript(url))).includes("yes"),
     async readFile(path): Promise<HostFile | undefined> {
-      const [line] = (await runInCheckout(readFileScript(path))).filter((text) => text.startsWith("text"));
+      const [line] = (await runInCheckout(buildReadFileScript(path))).filter((text) => text.startsWith("text"));
       if (line === undefined) return undefined;
       const bytes = Buffer.from(line.slice("text ".length), "base64");
       return {
@@ -72,9 +76,9 @@ export function createLegacyHostClient(commands: HostCommands, run: ScriptRunner
       };
     },
     replaceFile: async (path, text, options) =>
-      void (await runInCheckout(replaceFileScript(path, Buffer.from(text, BYTE_PRESERVING_ENCODING), options))),
+      void (await runInCheckout(buildReplaceFileScript(path, Buffer.from(text, BYTE_PRESERVING_ENCODING), options))),
     async envValues(path, keys) {
-      const lines = await runInCheckout(readEnvValuesScript(path, keys));
+      const lines = await runInCheckout(buildReadEnvValuesScript(path, keys));
       return Object.fromEntries(
         lines.flatMap((line) =>
           line.startsWith("value ") ? [[line.split(" ")[1], decodeBase64(line.split(" ")[2])]] : [],
@@ -83,9 +87,9 @@ export function createLegacyHostClient(commands: HostCommands, run: ScriptRunner
     },
     stop: async (writer) =>
       void (await runInCheckout(
-        stopProcessScript({
+        buildStopProcessScript({
           pidFile: pidFiles[writer],
-          program: WRITER_ENTRY_FILES[writer],
+          program: DATABASE_WRITER_ENTRY_FILES[writer],
           command: stop[writer],
           grace,
         }),
@@ -93,17 +97,17 @@ export function createLegacyHostClient(commands: HostCommands, run: ScriptRunner
     async start(writers) {
       // Start the worker first: the app's script starts every process that is not running, so starting the API would
       // also start a worker without the lease.
-      for (const writer of WRITER_PROCESSES.filter((name) => writers.includes(name))) {
+      for (const writer of DATABASE_WRITER_PROCESSES.filter((name) => writers.includes(name))) {
         if ((await inspect()).writers[writer].running) continue;
-        await runInCheckout(startProcessScript(start[writer]));
+        await runInCheckout(buildStartProcessScript(start[writer]));
         await waitForProcess(writer, inspect);
       }
     },
   };
 }
 
-async function waitForProcess(writer: WriterProcess, inspect: () => Promise<HostStatus>): Promise<void> {
-  const isRunning = ({ running, ours }: WriterStatus): boolean => running !== undefined && ours;
+async function waitForProcess(writer: DatabaseWriterProcess, inspect: () => Promise<HostStatus>): Promise<void> {
+  const isRunning = ({ running, ours }: DatabaseWriterStatus): boolean => running !== undefined && ours;
   const status = await pollUntil(async () => (await inspect()).writers[writer], isRunning, {
     ms: START_TIMEOUT_MS,
     everyMs: POLL_INTERVAL_MS,
@@ -120,11 +124,11 @@ const decodeBase64 = (word = ""): string => Buffer.from(word, "base64").toString
 
 function parseHostStatus(lines: readonly string[], checkout: string): HostStatus {
   const words = lines.map((line) => line.split(" "));
-  const parents = parseParents(words, "the legacy host");
+  const parents = parseParentPids(words, "the legacy host");
   const spellings = [checkout, decodeBase64(words.find(([kind]) => kind === "checkout")?.[1])].filter((path) =>
     path.startsWith("/"),
   );
-  const writer = (name: WriterProcess): WriterStatus => {
+  const writer = (name: DatabaseWriterProcess): DatabaseWriterStatus => {
     const linesOf = (wanted: string): string[][] =>
       words.filter(([kind, of]) => kind === wanted && of === name).map((line) => line.slice(2));
     const [running] = linesOf("running").map(([pid, args]) => ({ pid: Number(pid), args: decodeBase64(args) }));
@@ -144,7 +148,7 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
     });
     return {
       running,
-      ours: running?.args.includes(WRITER_ENTRY_FILES[name]) === true,
+      ours: running?.args.includes(DATABASE_WRITER_ENTRY_FILES[name]) === true,
       convexUrl,
       variables,
       strangers,

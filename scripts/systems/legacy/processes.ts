@@ -8,7 +8,7 @@ import { BASE_SHELL_FUNCTIONS } from "./shell";
  * each established TCP connection) and `in_container`. Also defines `addresses_of HOST`, `list_parents` (prints
  * "process PID PARENT") and `matching TEXT` (prints "PID ARGUMENTS").
  */
-export const PROCESS_FUNCTIONS = [
+export const PROCESS_SHELL_FUNCTIONS = [
   BASE_SHELL_FUNCTIONS,
   loadShellScript("scripts/systems/legacy/process-functions.sh").trimEnd(),
 ].join("\n");
@@ -21,7 +21,7 @@ export type ParentPids = ReadonlyMap<number, number>;
  * @param words each output line, split into words
  * @throws Error when the list is empty, or lacks other users' processes
  */
-export function parseParents(words: readonly (readonly string[])[], machine: string): ParentPids {
+export function parseParentPids(words: readonly (readonly string[])[], machine: string): ParentPids {
   const parents = new Map(
     words.filter(([kind]) => kind === "process").map(([, pid, parent]) => [Number(pid), Number(parent)]),
   );
@@ -43,5 +43,5 @@ export function isDescendant(pid: number, from: number | undefined, parents: Par
  * Returns a command that an operator can run to find a process on Linux or macOS. Avoids pgrep, whose options differ
  * between them.
  */
-export const findProcessCommand = (program: string): string =>
+export const buildProcessSearchCommand = (program: string): string =>
   `ps -A -ww -o pid,args | grep "[${program[0]}]${program.slice(1)}"`;

@@ -19,11 +19,12 @@ export const PSQL_COMMAND = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 export const libpqExportCommand = (variables: string): string =>
   `export ${variables} PGOPTIONS=${quoted(SESSION_OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
 
-export const psqlScript = (variables: string, sql: string): string =>
+export const buildPsqlScript = (variables: string, sql: string): string =>
   `${libpqExportCommand(variables)}\n${PSQL_COMMAND} <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
 
 /** Queries a database from the legacy host. @param url postgres://… */
-export const queryScript = (url: string, sql: string): string => wrapInBash(psqlScript(libpqVariables(url), sql));
+export const buildSqlQueryScript = (url: string, sql: string): string =>
+  wrapInBash(buildPsqlScript(libpqVariables(url), sql));
 
 /** Converts a Postgres URL to shell-quoted libpq variable assignments. @throws Error when it is not a Postgres URL */
 export function libpqVariables(url: string): string {

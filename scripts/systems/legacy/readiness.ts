@@ -1,8 +1,8 @@
 /** Read-only checks that the legacy host supports every operation that a data move or a cutover will run on it. */
 import { quoted } from "../../../contracts/shell";
-import { PROCESS_FUNCTIONS } from "./processes";
-import { LOGIN_ENVIRONMENT, type ScriptRunner } from "./shell";
-import { WRITER_PROCESSES, type HostStatus } from "./types";
+import { PROCESS_SHELL_FUNCTIONS } from "./processes";
+import { LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";
+import { DATABASE_WRITER_PROCESSES, type HostStatus } from "./types";
 
 export interface HostRequirements {
   /** Values of `legacy.commands` that will be run. */
@@ -32,13 +32,13 @@ export async function findReadinessProblems(
       .map((probe) => `if (${probe.test}) </dev/null >/dev/null 2>&1; then echo ok ${probes.indexOf(probe)}; fi`)
       .join("\n");
   const lines = await run(
-    `(\n${PROCESS_FUNCTIONS}\n${tests(inSession)}\n)\n${LOGIN_ENVIRONMENT}\nload_login_environment\n${tests(inLogin)}`,
+    `(\n${PROCESS_SHELL_FUNCTIONS}\n${tests(inSession)}\n)\n${LOGIN_ENVIRONMENT_SCRIPT}\nload_login_environment\n${tests(inLogin)}`,
   );
   return probes.filter((_, index) => !lines.includes(`ok ${index}`)).map(({ problem }) => problem);
 }
 
 function inspectionProbes({ writers }: HostStatus): Probe[] {
-  const running = WRITER_PROCESSES.flatMap((writer) =>
+  const running = DATABASE_WRITER_PROCESSES.flatMap((writer) =>
     writers[writer].ours ? [[writer, writers[writer].running!.pid] as const] : [],
   );
   return [
@@ -100,7 +100,7 @@ function commandProbes(command: string): Probe[] {
  */
 function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Probe[] {
   if (!commands.flatMap(parseProgramNames).some((program) => /\/|^(ba|z)?sh$/.test(program))) return [];
-  const runtimes = WRITER_PROCESSES.flatMap(
+  const runtimes = DATABASE_WRITER_PROCESSES.flatMap(
     (writer) => /^(bun|node)(?= )/.exec(writers[writer].running?.args ?? "")?.[0] ?? [],
   );
   return [...new Set(runtimes)].map((runtime) => ({

@@ -5,8 +5,8 @@
 import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
-import { PROCESS_FUNCTIONS } from "./processes";
-import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT, loginCommand } from "./shell";
+import { PROCESS_SHELL_FUNCTIONS } from "./processes";
+import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT_SCRIPT, wrapInLoginEnvironment } from "./shell";
 
 /** Number of trailing output lines shown when a start command fails. */
 const ERROR_LINES = 5;
@@ -21,12 +21,12 @@ const ERROR_LINES = 5;
  * - `free <KiB>`
  * @param variables names to read from each writer's environment
  */
-export function inspectScript(
+export function buildHostInspectionScript(
   writers: readonly { readonly name: string; readonly pidFile: string; readonly program: string }[],
   variables: readonly string[],
 ): string {
   return [
-    PROCESS_FUNCTIONS,
+    PROCESS_SHELL_FUNCTIONS,
     loadShellScript("scripts/systems/legacy/inspect-host.sh", { VARIABLE_NAMES: variables.join("|") }).trimEnd(),
     ...writers.flatMap(({ name, pidFile, program }) => [
       `running ${name} ${quoted(pidFile)}`,
@@ -39,7 +39,7 @@ export function inspectScript(
  * Returns a script that prints "yes" if the URL responds successfully. It fails without curl, which would otherwise
  * look like a stopped server.
  */
-export function checkUrlScript(url: string): string {
+export function buildCheckUrlScript(url: string): string {
   return `command -v curl >/dev/null || { echo "curl is not on the legacy host. Fix: install it" >&2; exit 1; }
 if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/dev/null; exit 0`;
 }
@@ -48,7 +48,7 @@ if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/
  * Returns a script that prints a file as `text <base64>`, or nothing if it is missing. It fails for an unreadable file,
  * which would otherwise look empty.
  */
-export function readFileScript(path: string): string {
+export function buildReadFileScript(path: string): string {
   return `${BASE_SHELL_FUNCTIONS}
 file=${quoted(path)}
 [ -f "$file" ] || exit 0
@@ -60,7 +60,7 @@ echo "text $(b64 <"$file")"`;
  * Returns a script that replaces a file atomically, preserving a symlink to it. It exits with 3 if the file's SHA-256
  * is not `expected`.
  */
-export function replaceFileScript(
+export function buildReplaceFileScript(
   path: string,
   text: Buffer,
   { expected, backup }: { readonly expected: string; readonly backup?: string },
@@ -84,7 +84,7 @@ mv -f "$new" "$file"`;
  * Returns a script that sources an env file in bash, as the app's scripts do, and prints `value <key> <base64>` for
  * each key that is set.
  */
-export function readEnvValuesScript(path: string, keys: readonly string[]): string {
+export function buildReadEnvValuesScript(path: string, keys: readonly string[]): string {
   const inner =
     'set -a; . "./$1" >/dev/null 2>&1; shift; for key; do if [ -n "${!key+x}" ]; then echo "value $key $(printf %s "${!key}" | base64 | tr -d "\\n")"; fi; done';
   return `if [ -f ${quoted(path)} ]; then env -i HOME="$HOME" PATH="$PATH" bash -c ${quoted(inner)} _ ${[path, ...keys].map(quoted).join(" ")} </dev/null; fi`;
@@ -94,7 +94,7 @@ export function readEnvValuesScript(path: string, keys: readonly string[]): stri
  * Returns a script that stops the process in a PID file with `command` or SIGTERM, then sends SIGKILL after the grace
  * period. It exits with 3 if the PID belongs to another program, and 4 if the process survives.
  */
-export function stopProcessScript({
+export function buildStopProcessScript({
   pidFile,
   program,
   command,
@@ -107,14 +107,14 @@ export function stopProcessScript({
 }): string {
   const tenths = Math.ceil(grace.seconds * 10);
   return `${BASE_SHELL_FUNCTIONS}
-${LOGIN_ENVIRONMENT}
+${LOGIN_ENVIRONMENT_SCRIPT}
 file=${quoted(pidFile)}
 pid=$(pid_in "$file"); [ -n "$pid" ] || exit 0
 args=$(args_of "$pid") || exit 0
 case "$args" in *${quoted(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
 # Waits until the process has exited, or its PID has been reused.
 gone() { n=0; while now=$(args_of "$pid") && [ "$now" = "$args" ]; do n=$((n + 1)); [ "$n" -le "$1" ] || return 1; sleep 0.1; done; }
-${command === undefined ? 'kill -TERM "$pid"' : `${loginCommand(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} exited with status $?" >&2; exit 1; }`}
+${command === undefined ? 'kill -TERM "$pid"' : `${wrapInLoginEnvironment(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} exited with status $?" >&2; exit 1; }`}
 gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args\\") is still running after SIGKILL" >&2; exit 4; }; }
 # Remove the PID file, because another process may soon reuse the PID.
 if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;
@@ -124,11 +124,11 @@ if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;
  * Returns a script that runs a start command with the login shell's environment, so that bun is on the PATH. Output
  * goes to a file, so that the started process does not keep the SSH session open.
  */
-export function startProcessScript(command: string): string {
-  return `${LOGIN_ENVIRONMENT}
+export function buildStartProcessScript(command: string): string {
+  return `${LOGIN_ENVIRONMENT_SCRIPT}
 said=$(mktemp)
 trap 'rm -f "$said"' EXIT
-${loginCommand(command)} >"$said" 2>&1 || {
+${wrapInLoginEnvironment(command)} >"$said" 2>&1 || {
   status=$?
   tail -n ${ERROR_LINES} "$said" | LC_ALL=C tr '\\n' ' ' >&2
   echo "(status $status)" >&2

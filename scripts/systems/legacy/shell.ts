@@ -20,12 +20,12 @@ export type ScriptRunner = (script: string) => Promise<readonly string[]>;
  * sudo allows, which would leave root-owned processes and files. Scripts are passed on standard input, since every user
  * can see arguments.
  */
-export const checkoutRunner =
+export const createCheckoutScriptRunner =
   (run: ScriptRunner, checkout: string): ScriptRunner =>
   (body) =>
-    run(wrapInCheckout(checkout, body));
+    run(wrapToRunInCheckout(checkout, body));
 
-export function wrapInCheckout(checkout: string, body: string): string {
+export function wrapToRunInCheckout(checkout: string, body: string): string {
   return [
     'as_login() { if [ "$(id -u)" -eq 0 ] && [ -n "${SUDO_USER:-}" ]; then sudo -n -H -u "$SUDO_USER" sh -s; else sh -s; fi; }',
     `as_login <<'${HEREDOC_DELIMITER}'`,
@@ -39,7 +39,7 @@ export function wrapInCheckout(checkout: string, body: string): string {
 }
 
 /** Shell code that defines `load_login_environment`, which exports the variables that the user has in a terminal. */
-export const LOGIN_ENVIRONMENT = loadShellScript("scripts/systems/legacy/login-environment.sh", {
+export const LOGIN_ENVIRONMENT_SCRIPT = loadShellScript("scripts/systems/legacy/login-environment.sh", {
   TIMEOUT_SECONDS: LOGIN_TIMEOUT_SECONDS,
 }).trimEnd();
 
@@ -47,14 +47,14 @@ export const LOGIN_ENVIRONMENT = loadShellScript("scripts/systems/legacy/login-e
  * Shell code that imports only PATH from the login shell, so that the user's PGHOSTADDR or PGSERVICE cannot redirect a
  * program.
  */
-export const LOGIN_PATH_SCRIPT = `${LOGIN_ENVIRONMENT}
+export const LOGIN_PATH_SCRIPT = `${LOGIN_ENVIRONMENT_SCRIPT}
 gvfx_path=$(load_login_environment; printf %s "$PATH") || exit 1
 PATH=$gvfx_path:$PATH`;
 
 /**
- * Returns shell code that runs one of `legacy.commands` with the login shell's environment. Requires LOGIN_ENVIRONMENT.
+ * Returns shell code that runs one of `legacy.commands` with the login shell's environment. Requires LOGIN_ENVIRONMENT_SCRIPT.
  */
-export const loginCommand = (command: string): string =>
+export const wrapInLoginEnvironment = (command: string): string =>
   `(load_login_environment; exec bash -c ${quoted(command)}) </dev/null`;
 
 /** Shell functions for encoding, hashing, resolving symlinks and reading PID files. */

@@ -1,10 +1,10 @@
 /** The legacy host and its processes. */
 
 /** The legacy processes that write to the app's databases. */
-export const WRITER_PROCESSES = ["worker", "api"] as const;
-export type WriterProcess = (typeof WRITER_PROCESSES)[number];
+export const DATABASE_WRITER_PROCESSES = ["worker", "api"] as const;
+export type DatabaseWriterProcess = (typeof DATABASE_WRITER_PROCESSES)[number];
 /** Substring that identifies the worker and the API in a process's command line. */
-export const WRITER_ENTRY_FILES: Readonly<Record<WriterProcess, string>> = {
+export const DATABASE_WRITER_ENTRY_FILES: Readonly<Record<DatabaseWriterProcess, string>> = {
   worker: "jobs/worker.ts",
   api: "api/server.ts",
 };
@@ -18,7 +18,7 @@ export interface HostProcess {
   readonly directoryUnknown?: boolean;
 }
 
-export interface WriterStatus {
+export interface DatabaseWriterStatus {
   /** The process named in the PID file, if it is running. */
   readonly running: HostProcess | undefined;
   /** Whether the running process is the expected worker or API, rather than another program that reused its PID. */
@@ -35,7 +35,7 @@ export interface WriterStatus {
 }
 
 export interface HostStatus {
-  readonly writers: Readonly<Record<WriterProcess, WriterStatus>>;
+  readonly writers: Readonly<Record<DatabaseWriterProcess, DatabaseWriterStatus>>;
   /** Free space on the checkout's file system. */
   readonly freeBytes: number;
 }
@@ -84,10 +84,10 @@ export interface LegacyHost {
    * Stops the legacy worker or API after verifying that its PID belongs to it, and waits for it to exit.
    * @throws Error when it keeps running, or the PID is another program's
    */
-  stop(writer: WriterProcess): Promise<void>;
+  stop(writer: DatabaseWriterProcess): Promise<void>;
   /**
    * Starts the given legacy processes unless they are running, the worker before the API.
    * @throws Error when one fails to start
    */
-  start(writers: readonly WriterProcess[]): Promise<void>;
+  start(writers: readonly DatabaseWriterProcess[]): Promise<void>;
 }

@@ -7,7 +7,7 @@ export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
 /** The variable that enables the app's agent store, without which it cannot trade. */
 export const TRADING_STORE_VARIABLE = STORE_SWITCHES.trading;
 /** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
-export const TIMESCALE_SWITCHES: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
+export const TIMESCALE_STORE_FLAGS: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
 
 /** The values that the legacy processes get for the given keys: the first env file that sets a key wins. */
 export async function readEffectiveEnvValues(

@@ -11,10 +11,10 @@ export interface RegisteredJob {
   readonly Name: string;
   readonly Meta?: Readonly<Record<string, string>> | null;
   readonly Stop?: boolean;
-  readonly TaskGroups: readonly RegisteredGroup[];
+  readonly TaskGroups: readonly RegisteredTaskGroup[];
   readonly [key: string]: unknown;
 }
-export interface RegisteredGroup {
+export interface RegisteredTaskGroup {
   readonly Name: string;
   readonly Count: number;
   readonly Tasks: readonly RegisteredTask[];

@@ -6,9 +6,9 @@ import { secretHistoryVariable } from "../../../constructs/access/secret-rights"
 import { RejectedToken } from "../credentials";
 import { requireJson, requireOk } from "../http";
 import {
-  SecretConflict,
-  SecretDenied,
-  secretLocation,
+  SecretWriteConflict,
+  SecretAccessDenied,
+  secretDisplayPath,
   type SecretFields,
   type SecretStore,
   type StoredSecret,
@@ -58,7 +58,7 @@ export class NomadSecretStore implements SecretStore {
     // the stored fields differ.
     const now = await this.read(path);
     if (!now || Object.entries(fields).some(([name, value]) => now.fields[name] !== value))
-      throw new SecretConflict(NOMAD_STORE_SETTINGS, path);
+      throw new SecretWriteConflict(NOMAD_STORE_SETTINGS, path);
   }
 
   /**
@@ -83,7 +83,7 @@ export class NomadSecretStore implements SecretStore {
    */
   private async explainDenial(path: string, operation: "read" | "write"): Promise<Error> {
     const { status } = await this.api.send("/v1/acl/token/self");
-    if (status !== 403 && status !== 404) return new SecretDenied(NOMAD_STORE_SETTINGS, path, operation);
+    if (status !== 403 && status !== 404) return new SecretAccessDenied(NOMAD_STORE_SETTINGS, path, operation);
     return new RejectedToken(
       "Nomad does not accept the token: it has expired, was replaced, or belongs to another cluster.\n" +
         "Fix: export the operator's token as NOMAD_TOKEN, or unset it to use the one in a local Terraform state",
@@ -98,7 +98,7 @@ function replacesValue(before: SecretFields, fields: SecretFields): boolean {
 function refuseOversized(path: string, items: SecretFields): void {
   const bytes = Buffer.byteLength(Object.entries(items).flat().join(""));
   if (bytes <= MAX_BYTES) return;
-  const location = secretLocation(NOMAD_STORE_SETTINGS, path);
+  const location = secretDisplayPath(NOMAD_STORE_SETTINGS, path);
   throw new ProblemError(
     "secret-too-large",
     { path: location, bytes },

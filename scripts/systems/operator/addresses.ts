@@ -1,8 +1,8 @@
 /** Resolves the addresses of Consul, Nomad and Vault from the environment file and the CLIs' standard variables. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import type { Variables } from "../../command/io";
-import { readBoolean, readVariable, refuseVariable } from "../client-variables";
+import type { ProcessEnvVariables } from "../../command/io";
+import { readBooleanVariable, readVariable, refuseVariable } from "../client-variables";
 
 const UNIX_SOCKET_SCHEME = "unix://";
 /** Vault CLI variables that are rejected, because they would reroute or alter requests. */
@@ -15,14 +15,17 @@ const UNSUPPORTED_VAULT_VARIABLES: readonly string[] = [
   "VAULT_WRAP_TTL",
 ];
 
-export interface ConsulRoute {
+export interface ConsulConnectionTarget {
   readonly addresses: readonly string[];
   /** Set for a `unix://` address. */
   readonly socketPath?: string;
 }
 
 /** Returns Consul's addresses. CONSUL_HTTP_ADDR, which may point to a tunnel, replaces those of the environment. */
-export function resolveConsulRoute(env: Environment, variables: Variables): ConsulRoute {
+export function resolveConsulConnectionTarget(
+  env: Environment,
+  variables: ProcessEnvVariables,
+): ConsulConnectionTarget {
   const { consul } = env;
   refuseConsulTenancy(variables);
   const given = readVariable(variables, "CONSUL_HTTP_ADDR");
@@ -36,7 +39,7 @@ export function resolveConsulRoute(env: Environment, variables: Variables): Cons
     return { addresses: [...new Set([new URL(consul.address).origin, ...each])] };
   }
   // Consul's CLI never falls back to HTTP once CONSUL_HTTP_SSL is true, whatever the address says.
-  const scheme = readBoolean(variables, "CONSUL_HTTP_SSL") || given.startsWith("https://") ? "https" : "http";
+  const scheme = readBooleanVariable(variables, "CONSUL_HTTP_SSL") || given.startsWith("https://") ? "https" : "http";
   if (given.startsWith(UNIX_SOCKET_SCHEME) && given !== UNIX_SOCKET_SCHEME)
     return { addresses: [`${scheme}://localhost`], socketPath: given.slice(UNIX_SOCKET_SCHEME.length) };
   const rest = given.replace(/^https?:\/\//, "");
@@ -50,19 +53,19 @@ export function resolveConsulRoute(env: Environment, variables: Variables): Cons
  * Rejects CONSUL_ environment variables (a namespace, a partition or forced TLS) that conflict with `consul.address`,
  * which `gvfx doctor` and Terraform use directly.
  */
-export function requireUsableConsulAddress(env: Environment, variables: Variables): void {
+export function requireUsableConsulAddress(env: Environment, variables: ProcessEnvVariables): void {
   refuseConsulTenancy(variables);
   refusePlainConsul(env, variables);
 }
 
-function refuseConsulTenancy(variables: Variables): void {
+function refuseConsulTenancy(variables: ProcessEnvVariables): void {
   for (const name of ["CONSUL_NAMESPACE", "CONSUL_PARTITION"])
     if ((readVariable(variables, name) ?? "default") !== "default")
       refuseVariable(name, "is set, but the platform's keys and services are in Consul's default one");
 }
 
-function refusePlainConsul({ consul }: Environment, variables: Variables): void {
-  if (readBoolean(variables, "CONSUL_HTTP_SSL") && !consul.address.startsWith("https:"))
+function refusePlainConsul({ consul }: Environment, variables: ProcessEnvVariables): void {
+  if (readBooleanVariable(variables, "CONSUL_HTTP_SSL") && !consul.address.startsWith("https:"))
     refuseVariable(
       "CONSUL_HTTP_SSL",
       `is true, but consul.address is ${consul.address}, where the token would travel without TLS`,
@@ -74,7 +77,7 @@ function refusePlainConsul({ consul }: Environment, variables: Variables): void 
  * Returns the Nomad addresses to try: NOMAD_ADDR, `nomad.address`, then every app node. A different cluster fails
  * verification against the environment's CA.
  */
-export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: Variables): string[] {
+export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: ProcessEnvVariables): string[] {
   const given = readVariable(variables, "NOMAD_ADDR");
   if (given && !(given.startsWith("https://") && URL.canParse(given)))
     refuseVariable(
@@ -95,10 +98,10 @@ export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: 
  * Returns Vault's address. VAULT_ADDR must refer to the environment's Vault, because jobs would never see a secret
  * written elsewhere.
  */
-export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, variables: Variables): string {
+export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, variables: ProcessEnvVariables): string {
   for (const name of UNSUPPORTED_VAULT_VARIABLES)
     if (readVariable(variables, name)) refuseVariable(name, "is not supported");
-  if (readBoolean(variables, "VAULT_SRV_LOOKUP")) refuseVariable("VAULT_SRV_LOOKUP", "is not supported");
+  if (readBooleanVariable(variables, "VAULT_SRV_LOOKUP")) refuseVariable("VAULT_SRV_LOOKUP", "is not supported");
   const { address, operatorAddress = address, servers } = vault;
   const given = readVariable(variables, "VAULT_ADDR");
   if (!given) return operatorAddress;

@@ -4,13 +4,13 @@ import { authorityOf } from "../../../environments/files";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
-import { readClientSettings, readProductCa } from "../client-variables";
+import { readTlsAndAuthSettings, readCaFromVariables } from "../client-variables";
 import { MissingCredential, readCredentials, type Credentials } from "../credentials";
-import type { Variables } from "../../command/io";
+import type { ProcessEnvVariables } from "../../command/io";
 import { NOMAD_TOKEN_OUTPUTS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
 import { request, requireJson } from "../http";
-import { findMachine } from "../machines";
-import { operatorProbeHosts } from "./probe-hosts";
+import { findMachineSshTarget } from "../machines";
+import { listOperatorProbeHosts } from "./probe-hosts";
 import { NomadSecretStore } from "../nomad/secret-store";
 import { terraformBinary } from "../terraform/binary";
 import { VaultClient } from "../vault";
@@ -18,7 +18,7 @@ import { readVaultCredentials } from "../vault-credentials";
 import { VaultSecretStore } from "../vault-secret-store";
 import {
   requireUsableConsulAddress,
-  resolveConsulRoute,
+  resolveConsulConnectionTarget,
   resolveNomadAddresses,
   resolveVaultAddress,
 } from "./addresses";
@@ -32,7 +32,7 @@ const STATE_TIMEOUT = Duration.seconds(3);
 
 export function connectAsOperator(
   env: Environment,
-  variables: Variables,
+  variables: ProcessEnvVariables,
   readFile: (path: string) => string,
 ): Connection {
   const credentials = (): Credentials => {
@@ -48,7 +48,7 @@ export function connectAsOperator(
       addresses: resolveNomadAddresses(env, variables),
       namespace: env.nomad.namespace,
       token: nomadToken(env, role, variables),
-      transport: { ca: readNomadCa(env, variables, readFile), ...readClientSettings("NOMAD", variables, readFile) },
+      transport: { ca: readNomadCa(env, variables, readFile), ...readTlsAndAuthSettings("NOMAD", variables, readFile) },
     }),
     consul: ((who) => {
       const { consulToken, consulCa: ca, consulClient } = readCredentials(variables, readFile);
@@ -57,7 +57,7 @@ export function connectAsOperator(
         throw new MissingCredential(
           `CONSUL_HTTP_TOKEN is not set; use the cutover operator's: export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", and CONSUL_CACERT (PEM file) if Consul's certificate is from a private CA`,
         );
-      const { addresses, ...socket } = resolveConsulRoute(env, variables);
+      const { addresses, ...socket } = resolveConsulConnectionTarget(env, variables);
       return {
         addresses,
         token,
@@ -83,10 +83,10 @@ export function connectAsOperator(
         env.vault.namespace ?? vaultNamespace,
       );
     },
-    machine: (name) => findMachine(env, name),
+    machine: (name) => findMachineSshTarget(env, name),
     urls: (_what, services) => services.map(({ url, address, port }) => url ?? `http://${address}:${port}`),
     translateAddress: (address) => address,
-    probeHosts: () => operatorProbeHosts(env),
+    probeHosts: () => listOperatorProbeHosts(env),
     async workerState({ address, port }) {
       const response = await request(`http://${address}:${port}/state`, {
         connectTimeout: STATE_TIMEOUT,
@@ -103,7 +103,7 @@ function output({ name }: Environment, stack: string, of: string): string {
   return `${terraformBinary()} -chdir=${outputFolder(name)}/stacks/${stack} output -raw ${of}`;
 }
 
-function nomadToken(env: Environment, role: NomadRole, variables: Variables): string {
+function nomadToken(env: Environment, role: NomadRole, variables: ProcessEnvVariables): string {
   const { stack, output: name } = NOMAD_TOKEN_OUTPUTS[role];
   const token = variables.NOMAD_TOKEN?.trim() || readLocalStackOutput(env, stack, name);
   if (token) return token;
@@ -116,10 +116,10 @@ function nomadToken(env: Environment, role: NomadRole, variables: Variables): st
  * Returns Nomad's CA certificate. Prefers the environment's CA file, which is committed and therefore the same for
  * every operator.
  */
-function readNomadCa(env: Environment, variables: Variables, readFile: (path: string) => string): string {
+function readNomadCa(env: Environment, variables: ProcessEnvVariables, readFile: (path: string) => string): string {
   const ca =
     authorityOf(env) ??
-    readProductCa("NOMAD", variables, readFile) ??
+    readCaFromVariables("NOMAD", variables, readFile) ??
     readLocalStackOutput(env, "foundation", "nomad-ca");
   if (ca) return ca;
   throw new MissingCredential(

@@ -5,7 +5,7 @@ import { serviceName } from "../../../contracts/services";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { formatTable } from "../../command/format";
-import { secretLocation, secretStoreName } from "../secret-store";
+import { secretDisplayPath, secretStoreName } from "../secret-store";
 import { terraformBinary } from "../terraform/binary";
 
 export function formatOperatorEndpoints(env: Environment): string {
@@ -20,7 +20,7 @@ export function formatOperatorEndpoints(env: Environment): string {
     ["frontend", gateway("frontend", ports.frontend)],
     [
       "API",
-      `${gateway("api", ports.api)}  API_TOKEN: in ${secretStoreName(env)}, ${secretLocation(env, "app/api-token")}`,
+      `${gateway("api", ports.api)}  API_TOKEN: in ${secretStoreName(env)}, ${secretDisplayPath(env, "app/api-token")}`,
     ],
     ...(metrics
       ? [["metrics", `http://${serviceName("metrics")}.service.${consul.domain}:${metrics.port}/user/`]]
@@ -35,7 +35,7 @@ export function formatOperatorEndpoints(env: Environment): string {
  * Returns shell exports for the Nomad, Consul and Vault CLIs. Omits tokens, which would override the least privileged
  * token that each command selects.
  */
-export function operatorExports({ nomad, consul, vault }: Environment): string {
+export function formatOperatorShellExports({ nomad, consul, vault }: Environment): string {
   return [
     ["NOMAD_ADDR", nomad.address],
     ["NOMAD_NAMESPACE", nomad.namespace],

@@ -5,7 +5,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
 import type { CommandHints } from "../connection";
 
-export function operatorHints(env: Environment): CommandHints {
+export function createOperatorCommandHints(env: Environment): CommandHints {
   const gvfx = gvfxInvocation(env.name);
   const { namespace, configDir } = env.nomad;
   const on = (name: string, command: string): string => {

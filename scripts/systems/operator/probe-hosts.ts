@@ -5,14 +5,14 @@
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet } from "../../../constructs/tailnet/policy";
 import type { Environment } from "../../../environments/schema";
-import type { ProbeHost } from "../connection";
-import { LEGACY, findMachine } from "../machines";
+import type { NetworkProbeHost } from "../connection";
+import { LEGACY_MACHINE_NAME, findMachineSshTarget } from "../machines";
 import { run } from "../run";
 import { runScript } from "../ssh";
 
-export function operatorProbeHosts(given: Environment): ProbeHost[] {
+export function listOperatorProbeHosts(given: Environment): NetworkProbeHost[] {
   const env = onTailnet(given);
-  const login = [...env.nodes.map(({ name }) => name), LEGACY];
+  const login = [...env.nodes.map(({ name }) => name), LEGACY_MACHINE_NAME];
   return [
     {
       name: "this machine",
@@ -24,7 +24,8 @@ export function operatorProbeHosts(given: Environment): ProbeHost[] {
       .filter(({ name }) => login.includes(name))
       .map((party) => ({
         ...party,
-        run: (script: string, signal: AbortSignal) => runScript(findMachine(env, party.name), script, { signal }),
+        run: (script: string, signal: AbortSignal) =>
+          runScript(findMachineSshTarget(env, party.name), script, { signal }),
       })),
   ];
 }

@@ -1,6 +1,6 @@
 /** Terraform's credentials for planning or deploying a stack. */
 import type { Environment } from "../../../environments/schema";
-import { terraformToken } from "../terraform/token";
+import { buildHcpTokenVariables } from "../terraform/token";
 import { requireUsableConsulAddress, resolveNomadAddresses, resolveVaultAddress } from "./addresses";
 import { readLocalStackOutput } from "./local-state";
 
@@ -39,7 +39,7 @@ export function operatorTerraformVariables(env: Environment, stack: string): Var
   return {
     ...BASE_TERRAFORM_VARIABLES,
     ...nomadToken(env, stack),
-    ...(env.backend.kind === "hcp" ? terraformToken(env.backend.hostname, process.env) : {}),
+    ...(env.backend.kind === "hcp" ? buildHcpTokenVariables(env.backend.hostname, process.env) : {}),
   };
 }
 

@@ -20,7 +20,7 @@ const WAIT_REASONS: readonly (readonly [pattern: RegExp, reason: string])[] = [
 ];
 
 /** @returns a handler for Terraform's output lines that logs what the run is waiting for */
-export function reportRunWaits(stack: string, log: (line: string) => void): (line: string) => void {
+export function createRunWaitReasonLogger(stack: string, log: (line: string) => void): (line: string) => void {
   let run = "";
   return (line) => {
     run = /^https:\/\/\S+\/runs\/run-\S+$/.exec(line)?.[0] ?? run;

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { formatFailedDeployment, findFailedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
-import { commandHints, stackVariables } from "../connect";
+import { createCommandHints, terraformCredentialVariables } from "../connect";
 import { readStackOutputs } from "../lab/credentials";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
@@ -13,7 +13,7 @@ import { RunFailed } from "../run";
  * only Terraform reports progress.
  */
 export function connectAsDeployer(env: Environment, stack: string): NomadApi | undefined {
-  const token = { ...process.env, ...stackVariables(env, stack) }.NOMAD_TOKEN;
+  const token = { ...process.env, ...terraformCredentialVariables(env, stack) }.NOMAD_TOKEN;
   const ca = findNomadCa(env);
   if (!token || !ca) return undefined;
   return new NomadApi({ addresses: [env.nomad.address], namespace: env.nomad.namespace, token, transport: { ca } });
@@ -42,7 +42,7 @@ export async function explainApplyError(
   if (!nomad) return error;
   const failures = await Promise.all(jobs.map((job) => findFailedDeployment(nomad, job, began).catch(() => undefined)));
   const reasons = failures.flatMap((failure) =>
-    failure ? formatFailedDeployment(failure, commandHints(env).allocation) : [],
+    failure ? formatFailedDeployment(failure, createCommandHints(env).allocation) : [],
   );
   return reasons.length > 0 ? new Error(`${reasons.join("\n")}\n${error.message}`, { cause: error }) : error;
 }

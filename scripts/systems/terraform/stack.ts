@@ -30,7 +30,7 @@ export interface ApplyOptions {
 }
 
 /** Returns the `-replace` and `-target` arguments for an apply. */
-export function applyArguments({ replace = [], targets = [] }: ApplyOptions): string[] {
+export function buildReplaceAndTargetArguments({ replace = [], targets = [] }: ApplyOptions): string[] {
   return [...replace.map((address) => `-replace=${address}`), ...targets.map((address) => `-target=${address}`)];
 }
 

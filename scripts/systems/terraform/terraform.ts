@@ -9,7 +9,7 @@ import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { terraformBinary } from "./binary";
 import { requireExistingState } from "./former-states";
-import { reportRunWaits } from "./hcp-run-waits";
+import { createRunWaitReasonLogger } from "./hcp-run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
 import { Interrupted } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
@@ -20,7 +20,7 @@ import { explainApplyError } from "./nomad";
 import {
   APPLY_ARGUMENTS,
   PLAN_HAS_CHANGES_STATUS,
-  applyArguments,
+  buildReplaceAndTargetArguments,
   INIT_ARGUMENTS,
   ensureInitialized,
   PLAN_ARGUMENTS,
@@ -28,7 +28,7 @@ import {
   type ApplyOptions,
 } from "./stack";
 import { synthesizeCached } from "./synth-cache";
-import { stackVariables } from "../connect";
+import { terraformCredentialVariables } from "../connect";
 
 export type StackId = (typeof STACK_IDS)[number];
 /** A platform stack, or the extra "lab" stack that creates a lab's machines. */
@@ -40,7 +40,7 @@ const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
 
 /** The Terraform operations needed by a command that deploys stacks itself. */
-export type Deployer = Pick<
+export type TerraformDeployOperations = Pick<
   Terraform,
   "synthesize" | "hasChanges" | "apply" | "addresses" | "deployed" | "outputs" | "commandIn" | "gvfx"
 >;
@@ -142,7 +142,7 @@ export class Terraform {
     await this.init(stack);
     // Let the apply finish despite an interrupt: stopping could leave a replaced resource destroyed but not yet
     // recreated.
-    await this.change(stack, [...APPLY_ARGUMENTS, LOCK_TIMEOUT_FLAG, ...applyArguments(options)], {
+    await this.change(stack, [...APPLY_ARGUMENTS, LOCK_TIMEOUT_FLAG, ...buildReplaceAndTargetArguments(options)], {
       onLine: options.onLine,
       finish: true,
     });
@@ -221,14 +221,14 @@ export class Terraform {
     const { onLine, ...others } = options;
     const waits =
       this.env.backend.kind === "hcp"
-        ? reportRunWaits(stack, onLine ?? ((line) => void process.stderr.write(`${line}\n`)))
+        ? createRunWaitReasonLogger(stack, onLine ?? ((line) => void process.stderr.write(`${line}\n`)))
         : undefined;
     const lines = waits === undefined ? onLine : (line: string): void => (onLine?.(line), waits(line));
     return run(terraformBinary(), args, {
       ...others,
       onLine: lines,
       cwd: this.folder(stack),
-      env: { ...noProxyVariables(), ...stackVariables(this.env, stack) },
+      env: { ...noProxyVariables(), ...terraformCredentialVariables(this.env, stack) },
       ...(logAs ? { log: join(logs, `${stack}-${logAs}.log`) } : {}),
     });
   }

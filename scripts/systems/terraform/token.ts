@@ -9,7 +9,7 @@ type Variables = Readonly<Record<string, string | undefined>>;
  * Returns the name of the TF_TOKEN_ variable that Terraform reads for a host.
  * @param hostname "app.terraform.io", or that of an Enterprise installation
  */
-export function hostTokenVariable(hostname: string): string {
+export function hcpTokenVariableName(hostname: string): string {
   return `TF_TOKEN_${hostname.replace(/-/g, "__").replace(/\./g, "_")}`;
 }
 
@@ -17,8 +17,8 @@ export function hostTokenVariable(hostname: string): string {
  * Returns the token as the host's TF_TOKEN_ variable. Falls back to TFE_TOKEN, which a CI pipeline can set without
  * knowing the host.
  */
-export function terraformToken(hostname: string, variables: Variables): Variables {
-  const name = hostTokenVariable(hostname);
+export function buildHcpTokenVariables(hostname: string, variables: Variables): Variables {
+  const name = hcpTokenVariableName(hostname);
   const token = variables[name] || variables.TFE_TOKEN;
   return token ? { [name]: token } : {};
 }

@@ -1,4 +1,8 @@
-import { probeLane, longestOutage, type ProbeHistory } from "../../../../scripts/drill/acceptance/availability-probes";
+import {
+  buildProbeTimelineLane,
+  measureLongestOutage,
+  type ProbeHistory,
+} from "../../../../scripts/drill/acceptance/availability-probes";
 
 /** One sample a second that takes 100 ms: "+" answered, "-" failed. */
 const watched = (marks: string): ProbeHistory => ({
@@ -19,10 +23,12 @@ test.each<[string, number]>([
   // No response followed, so the outage is still open.
   ["+--", 2_000],
   ["--", 1_100],
-])("longest time without an answer of %p is %d ms", (marks, ms) => expect(longestOutage(watched(marks))).toBe(ms));
+])("longest time without an answer of %p is %d ms", (marks, ms) =>
+  expect(measureLongestOutage(watched(marks))).toBe(ms),
+);
 
 test("a bar for each run of answers and of failures, with what failed", () => {
-  expect(probeLane(watched("++--+"))).toEqual({
+  expect(buildProbeTimelineLane(watched("++--+"))).toEqual({
     label: "API",
     stretches: [
       { from: 0, to: 1_100, kind: "good", what: "answered" },

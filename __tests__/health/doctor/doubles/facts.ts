@@ -1,11 +1,11 @@
 /** The facts of a healthy node. Each test changes one of them. */
 import type { DiskFacts, FileFacts, NodeFacts } from "../../../../scripts/health/doctor/probe/facts";
-import { probedNodes, requiredEndpoints, type ProbedNode } from "../../../../scripts/health/doctor/probe/plan";
+import { listNodesToProbe, requiredEndpoints, type ProbedNode } from "../../../../scripts/health/doctor/probe/plan";
 import { productionEnvironment } from "./environment";
 import { NODE_HOST_KEY } from "./node";
 
 export const env = productionEnvironment();
-export const [dataNode, otherNode] = probedNodes(env).map((node) => ({ ...node, hostKey: NODE_HOST_KEY })) as [
+export const [dataNode, otherNode] = listNodesToProbe(env).map((node) => ({ ...node, hostKey: NODE_HOST_KEY })) as [
   ProbedNode,
   ProbedNode,
 ];

@@ -1,7 +1,7 @@
 /** Request handler of the API double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import { API_WRITES } from "../../../../contracts/http-writes";
 import { FaultInjector } from "../faults";
-import { HttpError, Router, type ApiContext, type RouteRequest, type Reply } from "./router";
+import { HttpError, Router, type ApiContext, type RouteRequest, type RouteReply } from "./router";
 import { labRoutes } from "./routes/lab";
 import { learningRoutes } from "./routes/learning";
 import { marketRoutes } from "./routes/market";
@@ -57,7 +57,7 @@ export class ApiDouble {
     const found = this.router.find(request.method, path);
     if (!found) return this.unknownRouteResponse(request.method, path);
     try {
-      const reply: Reply = await found.handler({
+      const reply: RouteReply = await found.handler({
         api,
         params: found.params,
         query: url.searchParams,

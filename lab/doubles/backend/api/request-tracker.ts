@@ -2,7 +2,7 @@
  * Counts requests, to detect those that the gateway sent twice. Every mutating request with an x-request-id is also
  * reported to the exchange double, which sums over all API instances and outlives them.
  */
-import { IdCounts, RequestCounts, type IdReport } from "../../exchange/request-counts";
+import { RequestIdCounter, RequestCounts, type RequestIdReport } from "../../exchange/request-counts";
 
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 /**
@@ -13,7 +13,7 @@ const REPORT_TIMEOUT_MS = 2_000;
 
 export class RequestTracker {
   private readonly requests = new RequestCounts();
-  private readonly ids = new IdCounts();
+  private readonly ids = new RequestIdCounter();
   private unreported = 0;
 
   constructor(
@@ -50,7 +50,12 @@ export class RequestTracker {
     }
   }
 
-  report(prefix: string): { instance: string; requests: Record<string, number>; ids: IdReport; unreported: number } {
+  report(prefix: string): {
+    instance: string;
+    requests: Record<string, number>;
+    ids: RequestIdReport;
+    unreported: number;
+  } {
     return {
       instance: this.instance,
       requests: this.requests.report(),

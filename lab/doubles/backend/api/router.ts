@@ -1,14 +1,14 @@
 /** HTTP router with the app's route syntax: `:name` matches one path segment. */
 import type { BingxClient } from "../bingx";
 import type { BackendSettings } from "../settings";
-import type { Store } from "../store";
+import type { BackendStore } from "../store";
 import type { RequestTracker } from "./request-tracker";
 
 /** Settings and clients shared by all route handlers of a process. */
 export interface ApiContext {
   readonly settings: BackendSettings;
   readonly instance: string;
-  readonly store: Store;
+  readonly store: BackendStore;
   readonly bingx: BingxClient;
   readonly received: RequestTracker;
   readonly now: () => number;
@@ -26,13 +26,13 @@ export interface RouteRequest {
   readonly headers: Headers;
 }
 
-export interface Reply {
+export interface RouteReply {
   readonly status?: number;
   readonly body: unknown;
 }
 
-export type Handler = (call: RouteRequest) => Promise<Reply> | Reply;
-export type Routes = Readonly<Record<`${"GET" | "POST" | "PUT" | "PATCH" | "DELETE"} ${string}`, Handler>>;
+export type RouteHandler = (call: RouteRequest) => Promise<RouteReply> | RouteReply;
+export type Routes = Readonly<Record<`${"GET" | "POST" | "PUT" | "PATCH" | "DELETE"} ${string}`, RouteHandler>>;
 
 /** Thrown by a handler to respond with an error status and a JSON body. */
 export class HttpError extends Error {
@@ -51,7 +51,7 @@ export class Router {
   private readonly routes: readonly {
     readonly method: string;
     readonly segments: readonly string[];
-    readonly handler: Handler;
+    readonly handler: RouteHandler;
   }[];
 
   constructor(...tables: readonly Routes[]) {
@@ -67,7 +67,7 @@ export class Router {
   find(
     method: string,
     path: string,
-  ): { readonly handler: Handler; readonly params: Readonly<Record<string, string>> } | undefined {
+  ): { readonly handler: RouteHandler; readonly params: Readonly<Record<string, string>> } | undefined {
     const requestSegments = splitPath(path);
     const matchingRoutes = this.routes.filter(
       (route) =>

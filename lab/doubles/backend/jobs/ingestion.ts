@@ -3,11 +3,11 @@
  * sockets, so it can be unit-tested.
  */
 import type { Feed } from "../../../../contracts/markets";
-import { writeRows } from "../feeds";
-import { recordLastSeen } from "../source-status";
-import type { Row, Store } from "../store";
+import { writeFeedRows } from "../feeds";
+import { recordSourcesLastSeen } from "../source-status";
+import type { Row, BackendStore } from "../store";
 import { RowBuffer } from "./row-buffer";
-import { RunWindow, WINDOW_MS } from "./run-window";
+import { IngestionRunWindow, INGESTION_RUN_WINDOW_MS } from "./run-window";
 
 /** Bounds of the retry delay after a failed write, which doubles each time, as in the app. */
 const BACKOFF = { firstMs: 2_000, longestMs: 30_000 } as const;
@@ -17,12 +17,12 @@ const BACKOFF = { firstMs: 2_000, longestMs: 30_000 } as const;
  */
 const MAX_UNWRITTEN_WINDOWS = 500;
 
-export class Ingestion {
+export class IngestionWriter {
   readonly indexPrices = new Map<string, number>();
   private readonly pending = new RowBuffer();
   private readonly seen = new Map<Feed, Map<string, string>>();
-  private window: RunWindow;
-  private readonly unwritten: RunWindow[] = [];
+  private window: IngestionRunWindow;
+  private readonly unwritten: IngestionRunWindow[] = [];
   private prepared = false;
   /** Whether this worker may poll the exchange by REST. True while no other worker has an ingestion run in progress. */
   mayPoll = false;
@@ -34,15 +34,15 @@ export class Ingestion {
 
   /** @param prepare reads from the store before the first row is written; retried if it fails */
   constructor(
-    private readonly store: Store,
+    private readonly store: BackendStore,
     private readonly instance: string,
     private readonly pairs: readonly string[],
-    private readonly prepare: (store: Store) => Promise<void>,
+    private readonly prepare: (store: BackendStore) => Promise<void>,
     private readonly now: () => number,
     private readonly log: (message: string) => void,
     private readonly runTimeoutMs: number,
   ) {
-    this.window = new RunWindow(instance, now(), pairs.length);
+    this.window = new IngestionRunWindow(instance, now(), pairs.length);
   }
 
   get lastProgressMs(): number {
@@ -72,11 +72,11 @@ export class Ingestion {
       this.window.tick(now);
       this.progressed = false;
     }
-    if (now - this.window.startMs < WINDOW_MS) return;
+    if (now - this.window.startMs < INGESTION_RUN_WINDOW_MS) return;
     this.window.end(now);
     this.unwritten.push(this.window);
     if (this.unwritten.length > MAX_UNWRITTEN_WINDOWS) this.unwritten.shift();
-    this.window = new RunWindow(this.instance, now, this.pairs.length, this.window.lastProgressMs);
+    this.window = new IngestionRunWindow(this.instance, now, this.pairs.length, this.window.lastProgressMs);
   }
 
   /**
@@ -110,7 +110,7 @@ export class Ingestion {
     const results = await Promise.allSettled(
       this.pending.drain().map(async ({ feed, rows }) => {
         try {
-          await writeRows(this.store, feed, rows);
+          await writeFeedRows(this.store, feed, rows);
         } catch (error) {
           this.pending.requeue(feed, rows);
           throw error;
@@ -122,7 +122,7 @@ export class Ingestion {
     const failed = results.find((result) => result.status === "rejected");
     if (failed) throw failed.reason;
     if (this.unwritten.length > 0 || !this.mayPoll) {
-      await recordLastSeen(this.store, this.seen, this.now());
+      await recordSourcesLastSeen(this.store, this.seen, this.now());
       this.seen.clear();
     }
     while (this.unwritten.length > 0) {

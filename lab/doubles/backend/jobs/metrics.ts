@@ -1,7 +1,11 @@
 /** The worker's metrics in Prometheus' text format. */
-import type { Ingestion } from "./ingestion";
+import type { IngestionWriter } from "./ingestion";
 
-export function metricsText(prefix: string, instance: string, { counts, lastProgressMs }: Ingestion): string {
+export function formatWorkerMetrics(
+  prefix: string,
+  instance: string,
+  { counts, lastProgressMs }: IngestionWriter,
+): string {
   const name = `${prefix}double_worker`;
   return [
     `${prefix}up 1`,

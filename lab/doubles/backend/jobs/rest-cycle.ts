@@ -4,7 +4,7 @@
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import type { BingxClient } from "../bingx";
 import { fetchCandleRows, intervalToMs, FEED_FETCHERS } from "../feeds";
-import type { Row, Store } from "../store";
+import type { Row, BackendStore } from "../store";
 
 /** Number of extra candles to poll, so that REST overlaps with the stream. */
 const CANDLE_OVERLAP = 2;
@@ -25,7 +25,7 @@ interface PollStep {
   readonly interval: string;
 }
 
-export class RestCycle {
+export class RestFeedPoller {
   private readonly steps: readonly PollStep[];
   private next = 0;
   /** Time up to which data is known to be complete, by pair (trades) or by pair and interval (candles). */
@@ -50,7 +50,7 @@ export class RestCycle {
    * before the worker's first write, because new rows would hide the gap left by downtime.
    * @throws Error if the store is unreachable; the call can be retried
    */
-  async prepare(store: Store): Promise<void> {
+  async prepare(store: BackendStore): Promise<void> {
     const known = new Map<string, number>();
     for (const pair of this.pairs) {
       const trade = await store.query<string | null>("bingx_trades:latestTime", { pair });

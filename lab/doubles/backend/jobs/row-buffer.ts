@@ -4,7 +4,7 @@
  */
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import type { Row } from "../store";
-import { STREAM_SOURCE } from "./stream";
+import { WEBSOCKET_SOURCE_NAME } from "./stream";
 
 /** Deduplication key of a row, by feed. Feeds not listed keep only the newest row of each pair. */
 const DEDUPLICATION_KEYS: Readonly<Partial<Record<Feed, (row: Row) => string>>> = {
@@ -36,7 +36,7 @@ export class RowBuffer {
   }
 
   private admitOrderBook({ pair, captured_at, source }: Row): boolean {
-    if (source !== STREAM_SOURCE) return true;
+    if (source !== WEBSOCKET_SOURCE_NAME) return true;
     const second = Math.floor(Date.parse(String(captured_at)) / 1_000);
     if (second <= (this.lastOrderBookSecond.get(String(pair)) ?? 0)) return false;
     this.lastOrderBookSecond.set(String(pair), second);

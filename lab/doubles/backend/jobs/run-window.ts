@@ -6,13 +6,13 @@
 import { randomUUID } from "node:crypto";
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import { toIsoTime } from "../feeds";
-import { equalsFilter, updateRows, upsertRows, type Row, type Store } from "../store";
+import { equalsFilter, updateRows, upsertRows, type Row, type BackendStore } from "../store";
 
 /**
  * Time span that each of the worker's ingestion runs covers. It yields 420 runs in ten minutes, which is within the
  * newest 1,000 that the guardian reads.
  */
-export const WINDOW_MS = 10_000;
+export const INGESTION_RUN_WINDOW_MS = 10_000;
 const RUNS_TABLE = "ingestion_runs";
 /** Upsert key of a run's row. These fields are set at insert, so an index can find the row. */
 const UPSERT_KEY_FIELDS = ["id", "source_type", "started_at"];
@@ -27,7 +27,7 @@ const LOCK_FEED = FEED_NAMES[0];
  */
 const WORKER_SOURCE_ID = "worker";
 
-export class RunWindow {
+export class IngestionRunWindow {
   private readonly ids = new Map<Feed, string>(FEED_NAMES.map((feed) => [feed, randomUUID()]));
   private readonly written = new Map<Feed, number>();
   private ticks = 0;
@@ -111,7 +111,7 @@ export class RunWindow {
    * Tries to acquire the ingestion lock. On failure, records this worker in the `waiting` field of the lock holder's
    * run, so that the lab can detect two concurrent workers. The app has no such field.
    */
-  private async tryLock(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
+  private async tryLock(store: BackendStore, timeoutMs: number, nowMs: number): Promise<boolean> {
     const started_at = toIsoTime(this.startMs);
     const { created, run } = await store.mutation<{ created: boolean; run: Row }>("ingestion_runs:startIfIdle", {
       source_type: "bingx",
@@ -144,7 +144,7 @@ export class RunWindow {
    * progress fields. Idempotent.
    * @returns false while another worker's run holds the ingestion lock
    */
-  async persist(store: Store, timeoutMs: number, nowMs: number): Promise<boolean> {
+  async persist(store: BackendStore, timeoutMs: number, nowMs: number): Promise<boolean> {
     this.locked ||= await this.tryLock(store, timeoutMs, nowMs);
     if (!this.locked) return false;
     if (this.stored && !this.ended) {

@@ -4,11 +4,11 @@
  */
 import type { Feed } from "../../../../contracts/markets";
 import { intervalToMs, toIsoTime } from "../feeds";
-import { pairsBySymbol } from "../pairs";
+import { groupPairsBySymbol } from "../pairs";
 import type { Row } from "../store";
 
 /** Value of `source` in rows received from the stream. */
-export const STREAM_SOURCE = "bingx_ws";
+export const WEBSOCKET_SOURCE_NAME = "bingx_ws";
 
 export interface FeedRows {
   readonly feed: Feed;
@@ -21,7 +21,7 @@ export function subscriptionTopics(
   intervals: readonly string[],
   depthLevel: number,
 ): string[] {
-  return [...pairsBySymbol(pairs).keys()].flatMap((symbol) =>
+  return [...groupPairsBySymbol(pairs).keys()].flatMap((symbol) =>
     ["trade", "ticker", "markPrice", `depth${depthLevel}`, ...intervals.map((interval) => `kline_${interval}`)].map(
       (kind) => `${symbol}@${kind}`,
     ),
@@ -31,7 +31,7 @@ export function subscriptionTopics(
 type StreamMessage = { readonly dataType?: string; readonly data?: unknown; readonly timestamp?: number };
 type MessagePayload = Readonly<Record<string, string | number | boolean | undefined>>;
 
-export class StreamReader {
+export class MarketStreamParser {
   private readonly pairs: ReadonlyMap<string, readonly string[]>;
 
   /** @param indexPrice returns a pair's last index price, which the stream does not carry */
@@ -39,7 +39,7 @@ export class StreamReader {
     pairs: readonly string[],
     private readonly indexPrice: (pair: string) => number | undefined,
   ) {
-    this.pairs = pairsBySymbol(pairs);
+    this.pairs = groupPairsBySymbol(pairs);
   }
 
   /** Converts a message to rows for every pair that maps to its symbol. Returns undefined if it has no market data. */
@@ -55,7 +55,7 @@ export class StreamReader {
       arrived && {
         feed: arrived.feed,
         rows: arrived.rows.flatMap((row) =>
-          pairs.flatMap((pair) => this.addIndexPrice(arrived.feed, { pair, ...row, source: STREAM_SOURCE })),
+          pairs.flatMap((pair) => this.addIndexPrice(arrived.feed, { pair, ...row, source: WEBSOCKET_SOURCE_NAME })),
         ),
       }
     );

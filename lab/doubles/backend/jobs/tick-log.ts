@@ -6,13 +6,13 @@ import { join } from "node:path";
  * Interval between heartbeat ticks. It is short enough to measure a one-second worker handover, and produces 30 MB of
  * log a week.
  */
-export const TICK_INTERVAL_MS = 100;
+export const HEARTBEAT_TICK_INTERVAL_MS = 100;
 
 /**
  * Appends a line `<seq> <monotonic ms> <wall ms> <instance>` for each tick. Writes are unbuffered, so the last tick of
  * a killed worker is not lost.
  */
-export class TickLog {
+export class HeartbeatTickLog {
   readonly file: string;
   private readonly descriptor: number;
   private seq = 0;
@@ -25,7 +25,7 @@ export class TickLog {
     private readonly monotonic: () => number,
     private readonly wall: () => number,
   ) {
-    this.file = join(folder, tickFileName(job, instance));
+    this.file = join(folder, heartbeatLogFileName(job, instance));
     this.descriptor = openSync(this.file, "a", 0o644);
   }
 
@@ -42,7 +42,7 @@ export class TickLog {
  * Returns the file name of a worker's heartbeat log, which identifies the Nomad job and the worker instance.
  * @param job Nomad job name; empty outside Nomad
  */
-export function tickFileName(job: string, instance: string): string {
+export function heartbeatLogFileName(job: string, instance: string): string {
   return `ticks.${job || "none"}.${instance.replaceAll("/", "_")}.log`;
 }
 
@@ -50,6 +50,6 @@ export function tickFileName(job: string, instance: string): string {
  * Returns the folder for heartbeat logs: LAB_TICK_FOLDER, else the allocation's shared data folder, or undefined
  * outside Nomad.
  */
-export function tickFolder(env: Readonly<Record<string, string | undefined>>): string | undefined {
+export function heartbeatLogFolder(env: Readonly<Record<string, string | undefined>>): string | undefined {
   return env.LAB_TICK_FOLDER ?? (env.NOMAD_ALLOC_DIR && join(env.NOMAD_ALLOC_DIR, "data"));
 }

@@ -3,19 +3,19 @@
  */
 import { hostname } from "node:os";
 import { gunzipSync } from "node:zlib";
-import { monotonicClock } from "../../clock";
+import { createMonotonicClock } from "../../clock";
 import { BingxClient } from "../bingx";
 import { CRASH_AFTER_MS, FaultInjector } from "../faults";
 import { readBackendSettings, createInstanceName } from "../settings";
 import { openStore } from "../open-store";
-import { storedPairs } from "../pairs";
-import { monitorSources } from "../source-status";
-import { Ingestion } from "./ingestion";
-import { metricsText } from "./metrics";
-import { RestCycle } from "./rest-cycle";
+import { omitAliasPairs } from "../pairs";
+import { runDataSourceMonitor } from "../source-status";
+import { IngestionWriter } from "./ingestion";
+import { formatWorkerMetrics } from "./metrics";
+import { RestFeedPoller } from "./rest-cycle";
 import { PeriodicOrderPlacer } from "./periodic-orders";
-import { subscriptionTopics, StreamReader, type FeedRows } from "./stream";
-import { TICK_INTERVAL_MS, TickLog, tickFolder } from "./tick-log";
+import { subscriptionTopics, MarketStreamParser, type FeedRows } from "./stream";
+import { HEARTBEAT_TICK_INTERVAL_MS, HeartbeatTickLog, heartbeatLogFolder } from "./tick-log";
 
 const log = (message: string): void => console.log(`${new Date().toISOString()} worker double: ${message}`);
 
@@ -37,20 +37,20 @@ if (settings.fault === "crash") {
 
 const instance = createInstanceName(hostname(), process.pid);
 const job = process.env.NOMAD_JOB_ID ?? "";
-const monotonic = await monotonicClock();
+const monotonic = await createMonotonicClock();
 let socket: WebSocket | undefined;
 
 // Start the heartbeat log before anything else: a worker counts as running as soon as its process starts.
-const tickLogFolder = tickFolder(process.env);
+const tickLogFolder = heartbeatLogFolder(process.env);
 if (tickLogFolder) {
   try {
-    const ticks = new TickLog(tickLogFolder, job, instance, monotonic, Date.now);
+    const ticks = new HeartbeatTickLog(tickLogFolder, job, instance, monotonic, Date.now);
     const tick = (): void => {
       ticks.tick();
       sendHeartbeat();
     };
     tick();
-    setInterval(tick, TICK_INTERVAL_MS);
+    setInterval(tick, HEARTBEAT_TICK_INTERVAL_MS);
   } catch (error) {
     log(
       `cannot write ticks, so a drill does not see this worker: ${error instanceof Error ? error.message : String(error)}`,
@@ -67,10 +67,10 @@ function sendHeartbeat(): void {
     socket.send(JSON.stringify({ reqType: "tick", instance, job, at: monotonic() }));
 }
 
-const pairs = storedPairs(settings.pairs);
+const pairs = omitAliasPairs(settings.pairs);
 const store = openStore(settings);
-const cycle = new RestCycle(new BingxClient(settings.exchange), pairs, settings.intervals, Date.now);
-const ingestion = new Ingestion(
+const cycle = new RestFeedPoller(new BingxClient(settings.exchange), pairs, settings.intervals, Date.now);
+const ingestion = new IngestionWriter(
   store,
   instance,
   pairs,
@@ -79,7 +79,7 @@ const ingestion = new Ingestion(
   log,
   settings.runTimeoutMinutes * 60_000,
 );
-const reader = new StreamReader(pairs, (pair) => ingestion.indexPrices.get(pair));
+const reader = new MarketStreamParser(pairs, (pair) => ingestion.indexPrices.get(pair));
 const topics = subscriptionTopics(pairs, settings.intervals, settings.webSocket.depthLevel);
 let reconnectMs = settings.webSocket.reconnectMinMs;
 
@@ -144,7 +144,7 @@ setInterval(() => {
 if (settings.sink === "convex") {
   setInterval(() => void ingestion.flush(), settings.webSocket.flushMs);
   setInterval(() => {
-    monitorSources(store, pairs, Date.now()).catch((error) => log(`monitor failed: ${String(error)}`));
+    runDataSourceMonitor(store, pairs, Date.now()).catch((error) => log(`monitor failed: ${String(error)}`));
   }, settings.monitorIntervalMinutes * 60_000);
 }
 if (job) {
@@ -162,7 +162,7 @@ if (job) {
     monotonic,
     areOrdersEnabled,
   );
-  setInterval(() => void orders.step(), TICK_INTERVAL_MS);
+  setInterval(() => void orders.step(), HEARTBEAT_TICK_INTERVAL_MS);
 }
 
 if (settings.metricsPort > 0) {
@@ -180,7 +180,7 @@ if (settings.metricsPort > 0) {
           headers,
         });
       if (path !== "/metrics") return new Response("Not Found", { status: 404, headers });
-      return new Response(metricsText(settings.metricsPrefix, instance, ingestion), {
+      return new Response(formatWorkerMetrics(settings.metricsPrefix, instance, ingestion), {
         headers: { ...headers, "content-type": "text/plain; version=0.0.4; charset=utf-8" },
       });
     },

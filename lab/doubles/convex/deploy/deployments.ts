@@ -45,7 +45,7 @@ export interface PushRequest {
   readonly componentDefinitions: readonly unknown[];
 }
 
-export interface Push {
+export interface EvaluatedPush {
   readonly id: string;
   readonly next: Deployment;
   readonly indexes: IndexChange;
@@ -66,9 +66,9 @@ function hashModule({ source, sourceMap }: PushedModule): string {
     .digest("hex");
 }
 
-export class Deployments {
+export class DeploymentStore {
   private current: Deployment | undefined;
-  private readonly pending = new Map<string, Push>();
+  private readonly pending = new Map<string, EvaluatedPush>();
 
   constructor(private readonly store: Pick<DocumentStore, "fact" | "setFact" | "make">) {}
 
@@ -96,7 +96,7 @@ export class Deployments {
    * Computes the deployment and index changes that a push would produce, without applying them.
    * @throws InvalidPushError
    */
-  evaluate(request: PushRequest): Push {
+  evaluate(request: PushRequest): EvaluatedPush {
     const { appDefinition: app, componentDefinitions, functions } = request;
     if (componentDefinitions.length > 0)
       throw new InvalidPushError(
@@ -132,7 +132,7 @@ export class Deployments {
   }
 
   /** Registers a pending push, which takes effect at `finish`. @throws InvalidPushError */
-  start(request: PushRequest): Push {
+  start(request: PushRequest): EvaluatedPush {
     const push = this.evaluate(request);
     this.pending.set(push.id, push);
     return push;
@@ -143,7 +143,7 @@ export class Deployments {
    * @returns the push and the previous deployment
    * @throws InvalidPushError if this process did not start the push
    */
-  async finish(id: string, message: string | null): Promise<{ push: Push; before: Deployment | undefined }> {
+  async finish(id: string, message: string | null): Promise<{ push: EvaluatedPush; before: Deployment | undefined }> {
     const push = this.pending.get(id);
     if (!push)
       throw new InvalidPushError("the push was not started on this backend, or it was restarted since: deploy again");

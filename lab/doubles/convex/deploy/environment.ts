@@ -15,7 +15,7 @@ export interface EnvironmentChange {
 }
 
 /** Returns an error message if the change is invalid, otherwise undefined. */
-export function validateChange({ name, value }: EnvironmentChange): string | undefined {
+export function validateEnvironmentChange({ name, value }: EnvironmentChange): string | undefined {
   if (!VARIABLE_NAME_PATTERN.test(name))
     return `the name ${JSON.stringify(name)} is not one of letters, digits and _, 40 at most, no digit first`;
   if (RESERVED_NAMES.includes(name)) return `${name} is set by the backend itself`;
@@ -37,7 +37,7 @@ export class EnvironmentVariables {
 
   /** Applies all changes, or none if any is invalid. @throws Error that lists the invalid changes */
   async update(changes: readonly EnvironmentChange[]): Promise<void> {
-    const errors = changes.flatMap((change) => validateChange(change) ?? []);
+    const errors = changes.flatMap((change) => validateEnvironmentChange(change) ?? []);
     if (errors.length > 0) throw new Error(errors.join("; "));
     for (const { name, value } of changes) {
       if (value === null) await this.store.removeFact(`${METADATA_KEY_PREFIX}${name}`);

@@ -2,15 +2,22 @@
 import type { DocumentReader, DocumentWriter } from "../store/documents";
 import { parseDocumentFields, omitSystemFields, type StoredDocument } from "../values/document";
 import { toCanonicalText } from "../values/text";
-import { isFields, type Fields, type Value } from "../values/value";
-import { withId, withInsertDefaults, withUpdateDefaults } from "./defaults";
+import { isConvexObject, type ConvexObject, type ConvexValue } from "../values/value";
+import { ensureRowId, applyInsertDefaults, applyUpdateDefaults } from "./defaults";
 import type { FunctionsByPath } from "./definition";
-import { stringEqualities, sortDocuments, buildPredicate, selectFields, paginate, type Filter } from "./filters";
+import {
+  extractStringEqualityFilters,
+  sortDocuments,
+  buildFilterPredicate,
+  selectFields,
+  paginate,
+  type Filter,
+} from "./filters";
 import { v } from "./validate";
 
 interface MatchedDocument {
   readonly document: StoredDocument;
-  readonly fields: Fields;
+  readonly fields: ConvexObject;
 }
 
 async function findMatchingDocuments(
@@ -19,50 +26,52 @@ async function findMatchingDocuments(
   filters: readonly Filter[],
   orFilters: readonly Filter[] = [],
 ): Promise<MatchedDocument[]> {
-  const passes = buildPredicate(filters, orFilters);
+  const passes = buildFilterPredicate(filters, orFilters);
   const found: MatchedDocument[] = [];
-  for await (const document of db.scan(table, stringEqualities(filters))) {
+  for await (const document of db.scan(table, extractStringEqualityFilters(filters))) {
     const fields = parseDocumentFields(document);
     if (passes(fields)) found.push({ document, fields });
   }
   return found;
 }
 
-const payloadToRows = (payload: Value | undefined) => (Array.isArray(payload) ? payload : [payload]).filter(isFields);
-const conflictKey = (row: Fields, fields: readonly string[]) =>
+const payloadToRows = (payload: ConvexValue | undefined) =>
+  (Array.isArray(payload) ? payload : [payload]).filter(isConvexObject);
+const conflictKey = (row: ConvexObject, fields: readonly string[]) =>
   fields.map((field) => (row[field] === undefined ? "" : toCanonicalText(row[field]))).join("|");
 
 async function upsert(
   db: DocumentWriter,
   table: string,
-  rows: readonly Fields[],
+  rows: readonly ConvexObject[],
   onConflict: readonly string[],
   now: string,
-): Promise<Fields[]> {
+): Promise<ConvexObject[]> {
   const known = new Map<string, MatchedDocument>();
   if (onConflict.length > 0 && rows.length > 0) {
     // Narrow the scan for existing documents by those `onConflict` fields that have the same value in all upserted
     // rows.
     const constant = onConflict.filter((field) =>
       rows.every(
-        (row) => row[field] !== undefined && toCanonicalText(row[field]) === toCanonicalText(rows[0][field] as Value),
+        (row) =>
+          row[field] !== undefined && toCanonicalText(row[field]) === toCanonicalText(rows[0][field] as ConvexValue),
       ),
     );
-    const filters = constant.map((field) => ({ field, op: "eq", value: rows[0][field] as Value }));
+    const filters = constant.map((field) => ({ field, op: "eq", value: rows[0][field] as ConvexValue }));
     for (const found of await findMatchingDocuments(db, table, filters))
       known.set(conflictKey(found.fields, onConflict), found);
   }
-  const results: Fields[] = [];
-  const changed: { document: StoredDocument; fields: Fields }[] = [];
-  const inserted: Fields[] = [];
-  for (const row of rows.map(withId)) {
+  const results: ConvexObject[] = [];
+  const changed: { document: StoredDocument; fields: ConvexObject }[] = [];
+  const inserted: ConvexObject[] = [];
+  for (const row of rows.map(ensureRowId)) {
     const found = onConflict.length > 0 ? known.get(conflictKey(row, onConflict)) : undefined;
     if (found) {
-      const fields = withUpdateDefaults(row, now);
+      const fields = applyUpdateDefaults(row, now);
       changed.push({ document: found.document, fields });
       results.push({ ...found.fields, ...fields });
     } else {
-      const fields = withInsertDefaults(table, row, now);
+      const fields = applyInsertDefaults(table, row, now);
       inserted.push(fields);
       results.push(fields);
     }
@@ -126,13 +135,13 @@ export const DATA_FUNCTIONS: FunctionsByPath = {
       const table = args.table as string;
       const now = new Date().toISOString();
       const filters = (args.filters ?? []) as unknown as Filter[];
-      let results: Fields[] = [];
+      let results: ConvexObject[] = [];
       if (args.action === "insert") {
-        results = payloadToRows(args.payload).map((row) => withInsertDefaults(table, { ...row }, now));
+        results = payloadToRows(args.payload).map((row) => applyInsertDefaults(table, { ...row }, now));
         await db.insert(table, results);
       } else if (args.action === "update") {
         const found = await findMatchingDocuments(db, table, filters);
-        const fields = withUpdateDefaults(isFields(args.payload) ? args.payload : {}, now);
+        const fields = applyUpdateDefaults(isConvexObject(args.payload) ? args.payload : {}, now);
         await db.patch(
           table,
           found.map(({ document }) => ({ document, fields })),

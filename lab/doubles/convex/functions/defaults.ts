@@ -1,6 +1,6 @@
 /** Default values that the app's data.ts adds to rows. */
 import { randomUUID } from "node:crypto";
-import type { Fields } from "../values/value";
+import type { ConvexObject } from "../values/value";
 
 /** Additional timestamp field by table, which defaults to the time of the insert. */
 const TIMESTAMP_FIELD_BY_TABLE: Readonly<Record<string, string>> = {
@@ -20,12 +20,12 @@ const TIMESTAMP_FIELD_BY_TABLE: Readonly<Record<string, string>> = {
   tradingview_idea_updates: "scraped_at",
 };
 
-export function withId(row: Fields): Fields {
+export function ensureRowId(row: ConvexObject): ConvexObject {
   return row.id ? row : { ...row, id: randomUUID() };
 }
 
-export function withInsertDefaults(table: string, row: Fields, now: string): Fields {
-  const filled = withId(row);
+export function applyInsertDefaults(table: string, row: ConvexObject, now: string): ConvexObject {
+  const filled = ensureRowId(row);
   for (const field of [
     "created_at",
     "updated_at",
@@ -36,6 +36,6 @@ export function withInsertDefaults(table: string, row: Fields, now: string): Fie
   return filled;
 }
 
-export function withUpdateDefaults(row: Fields, now: string): Fields {
+export function applyUpdateDefaults(row: ConvexObject, now: string): ConvexObject {
   return { ...row, updated_at: row.updated_at ?? now };
 }

@@ -1,6 +1,6 @@
 /** Types with which the double defines the app's public Convex functions. */
 import type { DocumentReader, DocumentWriter } from "../store/documents";
-import type { Fields, Value } from "../values/value";
+import type { ConvexObject, ConvexValue } from "../values/value";
 import type { Validator } from "./validate";
 
 /** File storage API available to functions. */
@@ -19,19 +19,19 @@ type ArgumentValidators = Readonly<Record<string, Validator>>;
 export interface QueryFunction {
   readonly kind: "query";
   readonly args: ArgumentValidators;
-  run(db: DocumentReader, args: Fields, files: FileStorage): Promise<Value>;
+  run(db: DocumentReader, args: ConvexObject, files: FileStorage): Promise<ConvexValue>;
 }
 export interface MutationFunction {
   readonly kind: "mutation";
   readonly args: ArgumentValidators;
   /** Returns the tables that the mutation writes. Mutations of the same table are serialized. */
-  tables(args: Fields): readonly string[];
-  run(db: DocumentWriter, args: Fields, files: FileStorage): Promise<Value>;
+  tables(args: ConvexObject): readonly string[];
+  run(db: DocumentWriter, args: ConvexObject, files: FileStorage): Promise<ConvexValue>;
 }
 export interface ActionFunction {
   readonly kind: "action";
   readonly args: ArgumentValidators;
-  run(files: FileStorage, args: Fields): Promise<Value>;
+  run(files: FileStorage, args: ConvexObject): Promise<ConvexValue>;
 }
 export type PublicFunction = QueryFunction | MutationFunction | ActionFunction;
 /** Public functions, keyed by "module:function". */

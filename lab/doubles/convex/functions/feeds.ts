@@ -2,11 +2,11 @@
 import { parseDocumentFields } from "../values/document";
 import type { StoredDocument } from "../values/document";
 import type { DocumentWriter } from "../store/documents";
-import type { Fields, Value } from "../values/value";
+import type { ConvexObject, ConvexValue } from "../values/value";
 import type { FunctionsByPath, MutationFunction, QueryFunction } from "./definition";
 import { v, type Validator } from "./validate";
 
-export interface Feed {
+export interface FeedTableDefinition {
   readonly table: string;
   /** Leading fields of the table's index, in order. Rows with equal values in them form a group. */
   readonly group: readonly string[];
@@ -21,7 +21,7 @@ const timestampValidators = { created_at: v.optional(v.string), updated_at: v.op
 const commonValidators = { source: v.optional(v.nullable(v.string)), ...timestampValidators };
 const optionalNumber = v.optional(v.nullable(v.number));
 
-const candles: Feed = {
+const candles: FeedTableDefinition = {
   table: "bingx_candles",
   group: ["pair", "interval"],
   last: "open_time",
@@ -41,7 +41,7 @@ const candles: Feed = {
     ...timestampValidators,
   },
 };
-const defineSnapshotFeed = (table: string, columns: Feed["row"]): Feed => ({
+const defineSnapshotFeed = (table: string, columns: FeedTableDefinition["row"]): FeedTableDefinition => ({
   table,
   group: ["pair"],
   last: "captured_at",
@@ -54,17 +54,17 @@ const tickers = defineSnapshotFeed("bingx_tickers", {
 });
 const markIndex = defineSnapshotFeed("bingx_mark_index_prices", { mark_price: v.number, index_price: v.number });
 const openInterest = defineSnapshotFeed("bingx_open_interest", { open_interest: v.number });
-const orderbook: Feed = {
+const orderbook: FeedTableDefinition = {
   ...defineSnapshotFeed("bingx_orderbook_snapshots", { depth_level: v.number, bids: v.any, asks: v.any }),
   also: ["depth_level"],
 };
-const funding: Feed = {
+const funding: FeedTableDefinition = {
   table: "bingx_funding_rates",
   group: ["pair"],
   last: "funding_time",
   row: { pair: v.string, funding_time: v.string, funding_rate: v.number, ...commonValidators },
 };
-const trades: Feed = {
+const trades: FeedTableDefinition = {
   table: "bingx_trades",
   group: ["pair"],
   last: "trade_id",
@@ -79,7 +79,15 @@ const trades: Feed = {
   },
 };
 
-export const FEED_TABLES: readonly Feed[] = [candles, tickers, markIndex, openInterest, orderbook, funding, trades];
+export const FEED_TABLES: readonly FeedTableDefinition[] = [
+  candles,
+  tickers,
+  markIndex,
+  openInterest,
+  orderbook,
+  funding,
+  trades,
+];
 
 /**
  * Returns the stored documents in the index range spanned by a group of rows that share their leading index fields. The
@@ -87,8 +95,8 @@ export const FEED_TABLES: readonly Feed[] = [candles, tickers, markIndex, openIn
  */
 async function findExistingDocuments(
   db: DocumentWriter,
-  feed: Feed,
-  rows: readonly Fields[],
+  feed: FeedTableDefinition,
+  rows: readonly ConvexObject[],
 ): Promise<Map<string, StoredDocument>> {
   const keys = rows.map((row) => row[feed.last] as string).sort();
   const documents = await db.range({
@@ -99,7 +107,7 @@ async function findExistingDocuments(
   return new Map(documents.map((document) => [parseDocumentFields(document)[feed.last] as string, document]));
 }
 
-function upsertBatch(feed: Feed): MutationFunction {
+function upsertBatch(feed: FeedTableDefinition): MutationFunction {
   return {
     kind: "mutation",
     args: { rows: v.array(v.object(feed.row)) },
@@ -107,19 +115,19 @@ function upsertBatch(feed: Feed): MutationFunction {
     async run(db, args) {
       const now = new Date().toISOString();
       const keyed = new Map(
-        (args.rows as Fields[]).map((row) => [
+        (args.rows as ConvexObject[]).map((row) => [
           JSON.stringify([...feed.group, feed.last].map((field) => row[field])),
           row,
         ]),
       );
-      const groups = new Map<string, Fields[]>();
+      const groups = new Map<string, ConvexObject[]>();
       for (const row of keyed.values()) {
         const key = JSON.stringify(feed.group.map((field) => row[field]));
         groups.set(key, [...(groups.get(key) ?? []), row]);
       }
-      const results: Value[] = [];
-      const inserted: Fields[] = [];
-      const changed: { document: StoredDocument; fields: Fields }[] = [];
+      const results: ConvexValue[] = [];
+      const inserted: ConvexObject[] = [];
+      const changed: { document: StoredDocument; fields: ConvexObject }[] = [];
       for (const rows of groups.values()) {
         const found = await findExistingDocuments(db, feed, rows);
         for (const row of rows) {
@@ -144,7 +152,7 @@ function upsertBatch(feed: Feed): MutationFunction {
 
 const rangeArguments = { start: v.optional(v.string), end: v.optional(v.string), limit: v.optional(v.number) };
 
-function indexRangeFromArgs(feed: Feed, args: Fields) {
+function indexRangeFromArgs(feed: FeedTableDefinition, args: ConvexObject) {
   return {
     table: feed.table,
     equal: feed.group.map((field) => [field, args[field] as string] as const),
@@ -158,9 +166,9 @@ function indexRangeFromArgs(feed: Feed, args: Fields) {
   };
 }
 
-const groupArguments = (feed: Feed) => Object.fromEntries(feed.group.map((field) => [field, v.string]));
+const groupArguments = (feed: FeedTableDefinition) => Object.fromEntries(feed.group.map((field) => [field, v.string]));
 
-function listByRange(feed: Feed): QueryFunction {
+function listByRange(feed: FeedTableDefinition): QueryFunction {
   return {
     kind: "query",
     args: { ...groupArguments(feed), ...rangeArguments, order: v.optional(v.literal("asc", "desc")) },
@@ -221,14 +229,14 @@ const insertOne: MutationFunction = {
   tables: () => [orderbook.table],
   async run(db, args) {
     const now = new Date().toISOString();
-    const row = args.row as Fields;
+    const row = args.row as ConvexObject;
     const fields = { ...row, created_at: row.created_at ?? now, updated_at: row.updated_at ?? now };
     await db.insert(orderbook.table, [fields]);
     return fields;
   },
 };
 
-function standardFeedFunctions(feed: Feed): FunctionsByPath {
+function standardFeedFunctions(feed: FeedTableDefinition): FunctionsByPath {
   return {
     [`${feed.table}:upsertBatch`]: upsertBatch(feed),
     [`${feed.table}:latestTime`]: boundaryTimeQuery(feed.table, feed.last, "desc"),

@@ -1,17 +1,17 @@
 /** Filtering, sorting and pagination, as in the app's data.ts. */
 import { compareValues } from "../values/order";
 import { omitSystemFields } from "../values/document";
-import type { Fields, Value } from "../values/value";
+import type { ConvexObject, ConvexValue } from "../values/value";
 
 export interface Filter {
   readonly field: string;
   readonly op: string;
-  readonly value: Value;
+  readonly value: ConvexValue;
 }
 
-const isNil = (value: Value | undefined): value is null | undefined => value === null || value === undefined;
+const isNil = (value: ConvexValue | undefined): value is null | undefined => value === null || value === undefined;
 
-function matchesILike(value: Value | undefined, pattern: string): boolean {
+function matchesILike(value: ConvexValue | undefined, pattern: string): boolean {
   const text = String(value ?? "").toLowerCase();
   const lower = pattern.toLowerCase();
   const [starts, ends] = [lower.startsWith("%"), lower.endsWith("%")];
@@ -24,7 +24,7 @@ function matchesILike(value: Value | undefined, pattern: string): boolean {
 /**
  * Evaluates a filter with JavaScript's comparison operators, as the app does for filters that Convex cannot evaluate.
  */
-function matchesInCode(doc: Fields, { field, op, value }: Filter): boolean {
+function matchesInCode(doc: ConvexObject, { field, op, value }: Filter): boolean {
   const content = doc[field];
   switch (op) {
     case "eq":
@@ -45,14 +45,14 @@ function matchesInCode(doc: Fields, { field, op, value }: Filter): boolean {
 }
 
 /** Evaluates a filter like Convex's query filters, which the app prefers. A missing field sorts before every value. */
-function matchesInDatabase(doc: Fields, { field, op, value }: Filter): boolean {
+function matchesInDatabase(doc: ConvexObject, { field, op, value }: Filter): boolean {
   const content = doc[field];
   switch (op) {
     case "eq":
     case "is":
       return compareValues(content, value) === 0;
     case "in":
-      return (value as Value[]).some((item) => compareValues(content, item) === 0);
+      return (value as ConvexValue[]).some((item) => compareValues(content, item) === 0);
     case "gte":
       return compareValues(content, value) >= 0;
     default:
@@ -65,10 +65,10 @@ function canPushDown({ op, value }: Filter): boolean {
 }
 
 /** Returns a predicate that requires all of `filters` and, if there are any, at least one of `orFilters`. */
-export function buildPredicate(
+export function buildFilterPredicate(
   filters: readonly Filter[],
   orFilters: readonly Filter[] = [],
-): (doc: Fields) => boolean {
+): (doc: ConvexObject) => boolean {
   if (orFilters.length === 0 && filters.every(canPushDown))
     return (doc) => filters.every((filter) => matchesInDatabase(doc, filter));
   return (doc) =>
@@ -77,13 +77,16 @@ export function buildPredicate(
 }
 
 /** Returns the string equality filters as [field, value] pairs, which the store can use to narrow a scan. */
-export function stringEqualities(filters: readonly Filter[]): [string, string][] {
+export function extractStringEqualityFilters(filters: readonly Filter[]): [string, string][] {
   return filters.flatMap(({ field, op, value }) =>
     op === "eq" && typeof value === "string" ? [[field, value] as [string, string]] : [],
   );
 }
 
-export function sortDocuments(docs: readonly Fields[], order?: { field: string; direction: "asc" | "desc" }): Fields[] {
+export function sortDocuments(
+  docs: readonly ConvexObject[],
+  order?: { field: string; direction: "asc" | "desc" },
+): ConvexObject[] {
   if (!order) return [...docs];
   const direction = order.direction === "desc" ? -1 : 1;
   return [...docs].sort((a, b) => {
@@ -96,10 +99,10 @@ export function sortDocuments(docs: readonly Fields[], order?: { field: string; 
 }
 
 export function paginate(
-  docs: readonly Fields[],
+  docs: readonly ConvexObject[],
   range?: { from: number; to: number },
   limit?: number,
-): readonly Fields[] {
+): readonly ConvexObject[] {
   if (range) {
     const start = Math.max(0, range.from);
     return docs.slice(start, Math.max(start, range.to + 1));
@@ -107,7 +110,7 @@ export function paginate(
   return limit === undefined ? docs : docs.slice(0, Math.max(0, limit));
 }
 
-export function selectFields(doc: Fields, select?: readonly string[]): Fields {
+export function selectFields(doc: ConvexObject, select?: readonly string[]): ConvexObject {
   if (!select || select.length === 0) return omitSystemFields(doc);
   return Object.fromEntries(select.map((field) => [field, doc[field]]));
 }

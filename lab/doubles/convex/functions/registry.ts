@@ -3,12 +3,12 @@ import { DATA_FUNCTIONS } from "./data";
 import type { FunctionsByPath, PublicFunction } from "./definition";
 import { FEED_FUNCTIONS } from "./feeds";
 import { PROBE_FUNCTIONS } from "./probe";
-import { RUN_FUNCTIONS } from "./runs";
+import { INGESTION_AND_SYNC_RUN_FUNCTIONS } from "./runs";
 import { STORAGE_FUNCTIONS } from "./storage";
 
-export const FUNCTIONS: FunctionsByPath = {
+export const PUBLIC_FUNCTIONS: FunctionsByPath = {
   ...FEED_FUNCTIONS,
-  ...RUN_FUNCTIONS,
+  ...INGESTION_AND_SYNC_RUN_FUNCTIONS,
   ...DATA_FUNCTIONS,
   ...PROBE_FUNCTIONS,
   ...STORAGE_FUNCTIONS,
@@ -17,7 +17,7 @@ export const FUNCTIONS: FunctionsByPath = {
 /** Looks up a public function by "mod:fn" or "mod.js:fn". Throws if it is unknown or not of the given kind. */
 export function findPublicFunction(path: string, kind?: PublicFunction["kind"]): PublicFunction {
   const name = path.replace(/\.js:/, ":");
-  const found = Object.hasOwn(FUNCTIONS, name) ? FUNCTIONS[name] : undefined;
+  const found = Object.hasOwn(PUBLIC_FUNCTIONS, name) ? PUBLIC_FUNCTIONS[name] : undefined;
   if (!found)
     throw new Error(
       `Could not find public function for '${name}'. The Convex double runs only the functions in lab/doubles/convex/functions/.`,

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { DocumentReader } from "../store/documents";
 import { parseDocumentFields, omitSystemFields } from "../values/document";
 import type { StoredDocument } from "../values/document";
-import type { Fields, Value } from "../values/value";
+import type { ConvexObject, ConvexValue } from "../values/value";
 import type { FunctionsByPath, MutationFunction, QueryFunction } from "./definition";
 import { v } from "./validate";
 
@@ -18,27 +18,27 @@ const qualityValidators = {
 
 interface Run {
   readonly document: StoredDocument;
-  readonly fields: Fields;
+  readonly fields: ConvexObject;
 }
 
 /** Initial values of a run's result fields. */
-const EMPTY_RESULT: Fields = {
+const EMPTY_RESULT: ConvexObject = {
   ...Object.fromEntries(["new", "updated", "error"].map((kind) => [`${kind}_count`, 0])),
   ...Object.fromEntries(Object.keys(qualityValidators).map((name) => [name, null])),
 };
 
 /** Returns the defaults, each overridden by the argument of the same name if it is set. */
-function fillDefaults(defaults: Fields, args: Fields): Fields {
+function fillDefaults(defaults: ConvexObject, args: ConvexObject): ConvexObject {
   return Object.fromEntries(Object.entries(defaults).map(([name, value]) => [name, args[name] ?? value]));
 }
 
 /** Returns the fields common to new rows of ingestion_runs and sync_runs. */
-function newRun(args: Fields, now: string): Fields {
+function newRun(args: ConvexObject, now: string): ConvexObject {
   const times = { created_at: now, started_at: now, updated_at: now, finished_at: null };
   return { id: randomUUID(), ...fillDefaults({ status: "running", ...times, ...EMPTY_RESULT }, args) };
 }
 
-const newIngestionRun = (args: Fields, now: string): Fields => ({
+const newIngestionRun = (args: ConvexObject, now: string): ConvexObject => ({
   ...newRun(args, now),
   ...fillDefaults({ trigger: null, feed: null, source_type: null, source_id: null }, args),
 });
@@ -49,7 +49,7 @@ const clamp = (value: number, min: number, max: number): number => Math.max(min,
  * Returns up to `count` ingestion runs, newest first. To filter by feed, it scans 25 × `count` runs (at least 100, at
  * most 1000), as the app does.
  */
-async function findIngestionRuns(db: DocumentReader, args: Fields, count: number): Promise<Run[]> {
+async function findIngestionRuns(db: DocumentReader, args: ConvexObject, count: number): Promise<Run[]> {
   const equal: [string, string | null][] = [];
   if (args.source_type) {
     equal.push(["source_type", args.source_type as string]);
@@ -70,7 +70,7 @@ async function findIngestionRuns(db: DocumentReader, args: Fields, count: number
   );
 }
 
-async function findSyncRuns(db: DocumentReader, args: Fields, count: number): Promise<Run[]> {
+async function findSyncRuns(db: DocumentReader, args: ConvexObject, count: number): Promise<Run[]> {
   const equal: [string, string | null][] =
     args.source_id === undefined ? [] : [["source_id", args.source_id as string | null]];
   const documents = await db.range({
@@ -100,7 +100,7 @@ function defineListQuery(
   };
 }
 
-const finishedRunFields = (status: Value | undefined, now: string): Fields => ({
+const finishedRunFields = (status: ConvexValue | undefined, now: string): ConvexObject => ({
   status,
   updated_at: now,
   finished_at: now,
@@ -132,7 +132,7 @@ function defineCompleteMutation(table: string): MutationFunction {
 const defineCreateMutation = (
   table: string,
   args: MutationFunction["args"],
-  row: (given: Fields, now: string) => Fields,
+  row: (given: ConvexObject, now: string) => ConvexObject,
 ): MutationFunction => ({
   kind: "mutation",
   args,
@@ -155,7 +155,7 @@ const startIfIdle: MutationFunction = {
     started_at: v.optional(v.string),
   },
   tables: () => ["ingestion_runs"],
-  async run(db, args): Promise<Value> {
+  async run(db, args): Promise<ConvexValue> {
     const now = new Date().toISOString();
     const minutes = Number(args.timeout_minutes ?? 0);
     const cutoff = minutes > 0 ? Date.parse(now) - minutes * 60_000 : -Infinity;
@@ -204,7 +204,7 @@ const countValidators = {
   error_count: v.optional(v.number),
 };
 
-export const RUN_FUNCTIONS: FunctionsByPath = {
+export const INGESTION_AND_SYNC_RUN_FUNCTIONS: FunctionsByPath = {
   "ingestion_runs:create": defineCreateMutation(
     "ingestion_runs",
     {

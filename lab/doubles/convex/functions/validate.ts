@@ -1,17 +1,17 @@
 /** The subset of Convex's argument validators that the app uses. As in Convex, objects may not have extra fields. */
-import { isFields, type Value } from "../values/value";
+import { isConvexObject, type ConvexValue } from "../values/value";
 
 /** Returns an error message if the value is invalid, otherwise undefined. */
-export type Validator = (value: Value | undefined, path: string) => string | undefined;
+export type Validator = (value: ConvexValue | undefined, path: string) => string | undefined;
 
 const createValidator =
-  (name: string, isValid: (value: Value | undefined) => boolean): Validator =>
+  (name: string, isValid: (value: ConvexValue | undefined) => boolean): Validator =>
   (value, path) =>
     isValid(value)
       ? undefined
       : `Value does not match validator. Path: ${path || "."} Value: ${value === undefined ? "undefined" : formatValue(value)} Validator: v.${name}()`;
 
-function formatValue(value: Value): string {
+function formatValue(value: ConvexValue): string {
   return JSON.stringify(value, (_name, content: unknown) =>
     typeof content === "bigint" ? `${content}n` : content,
   ).slice(0, 200);
@@ -46,7 +46,7 @@ const array =
 const object =
   (fields: Readonly<Record<string, Validator>>): Validator =>
   (value, path) => {
-    if (!isFields(value)) return createValidator("object", () => false)(value, path);
+    if (!isConvexObject(value)) return createValidator("object", () => false)(value, path);
     for (const name of Object.keys(value)) {
       if (value[name] !== undefined && !(name in fields))
         return `Object contains extra field \`${name}\` that is not in the validator. Path: ${path || "."}`;
@@ -69,7 +69,7 @@ export class ArgumentValidationError extends Error {
 }
 
 /** @throws ArgumentValidationError with the path of the first invalid value */
-export function validateArguments(args: Value, fields: Readonly<Record<string, Validator>>): void {
+export function validateArguments(args: ConvexValue, fields: Readonly<Record<string, Validator>>): void {
   const error = object(fields)(args, "");
   if (error) throw new ArgumentValidationError(error);
 }

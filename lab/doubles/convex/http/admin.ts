@@ -1,15 +1,18 @@
 /** Routes that require an admin key: system queries, exports and imports. */
 import { isAdminKey } from "../admin/admin-key";
 import type { ObjectStore } from "../objects/object-store";
-import type { Settings } from "../settings";
+import type { ConvexDoubleSettings } from "../settings";
 import { IMPORT_MODES, type ImportMode } from "../transfer/importer";
-import { putBody, putPart, type UploadPart } from "../transfer/upload";
+import { storeBodyAsParts, storeUploadPart, type UploadPart } from "../transfer/upload";
 import { parseFunctionCall } from "./calls";
 import { errorResponse, jsonResponse, type Route } from "./server";
-import { SystemUnavailable, runSystemQuery, type SystemQueryContext } from "./system-queries";
+import { SystemQueryUnavailableError, runSystemQuery, type SystemQueryContext } from "./system-queries";
 
 /** Returns a function that verifies an admin key, which clients send as `Authorization: Convex <key>`. */
-export function createAdminKeyVerifier({ instanceName, instanceSecret }: Settings): (key: string) => boolean {
+export function createAdminKeyVerifier({
+  instanceName,
+  instanceSecret,
+}: ConvexDoubleSettings): (key: string) => boolean {
   return (key) => isAdminKey(key, instanceName, instanceSecret);
 }
 
@@ -49,7 +52,11 @@ function parseImportMode(mode: string | null | undefined, format: string | null 
   );
 }
 
-export function adminRoutes(parts: SystemQueryContext, objects: ObjectStore, isAdmin: (key: string) => boolean): Route {
+export function createAdminRoutes(
+  parts: SystemQueryContext,
+  objects: ObjectStore,
+  isAdmin: (key: string) => boolean,
+): Route {
   const { exports, imports } = parts;
 
   const handlers: Readonly<Record<string, (request: Request, url: URL) => Promise<Response>>> = {
@@ -65,7 +72,7 @@ export function adminRoutes(parts: SystemQueryContext, objects: ObjectStore, isA
       const number = Number(url.searchParams.get("partNumber"));
       if (await imports.faults.shouldRejectPart(number))
         return errorResponse(503, "ServiceUnavailable", `part ${number} was not taken: DOUBLE_IMPORT_FAULTS`);
-      return jsonResponse(await putPart(objects, url.searchParams.get("uploadToken") ?? "", number, content));
+      return jsonResponse(await storeUploadPart(objects, url.searchParams.get("uploadToken") ?? "", number, content));
     },
     "POST /api/import/finish_upload": async (request) => {
       const body = (await request.json()) as FinishUploadRequest;
@@ -89,7 +96,7 @@ export function adminRoutes(parts: SystemQueryContext, objects: ObjectStore, isA
       const mode = parseImportMode(url.searchParams.get("mode"), url.searchParams.get("format"));
       if (mode instanceof Response) return mode;
       if (!request.body) return errorResponse(400, "EmptyBody", "the body must be a snapshot");
-      const uploaded = await putBody(
+      const uploaded = await storeBodyAsParts(
         objects,
         imports.newUploadToken(),
         request.body as unknown as AsyncIterable<Uint8Array>,
@@ -147,7 +154,7 @@ async function handleSystemQuery(
       logLines: [],
     });
   } catch (error) {
-    if (error instanceof SystemUnavailable) return errorResponse(503, error.reason, error.message);
+    if (error instanceof SystemQueryUnavailableError) return errorResponse(503, error.reason, error.message);
     if (!(error instanceof Error) || "code" in error) throw error;
     return jsonResponse({ status: "error", errorMessage: error.message, logLines: [] });
   }

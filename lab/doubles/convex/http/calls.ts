@@ -3,7 +3,14 @@ import type { FileStorage, PublicFunction } from "../functions/definition";
 import { findPublicFunction } from "../functions/registry";
 import { validateArguments } from "../functions/validate";
 import type { DocumentStore } from "../store/store";
-import { decodeWire, encodeCleanJson, encodeWire, isFields, type Fields, type Value } from "../values/value";
+import {
+  decodeWireValue,
+  encodeCleanJson,
+  encodeWireValue,
+  isConvexObject,
+  type ConvexObject,
+  type ConvexValue,
+} from "../values/value";
 
 /** A retryable failure of the backend, as opposed to an error thrown by a function. */
 export class BackendUnavailableError extends Error {
@@ -19,7 +26,7 @@ export class FunctionRunner {
   ) {}
 
   /** Runs a public function by name. @throws any error that the function throws */
-  async call(path: string, args: Fields, kind?: PublicFunction["kind"]): Promise<Value> {
+  async call(path: string, args: ConvexObject, kind?: PublicFunction["kind"]): Promise<ConvexValue> {
     if (!this.isCallable(path))
       throw new Error(
         `Could not find public function for '${path}'. Did you forget to run \`npx convex dev\` or \`npx convex deploy\`?`,
@@ -35,8 +42,8 @@ export class FunctionRunner {
 
 export interface FunctionCall {
   readonly path: string;
-  readonly args: Fields;
-  encode(value: Value): unknown;
+  readonly args: ConvexObject;
+  encode(value: ConvexValue): unknown;
 }
 
 export class InvalidCallError extends Error {
@@ -57,7 +64,7 @@ export function parseFunctionCall(body: unknown): FunctionCall {
     );
   if (format !== "json" && format !== "convex_encoded_json")
     throw new InvalidCallError(`format ${JSON.stringify(format)} is not known: it must be json or convex_encoded_json`);
-  const decoded = decodeWire(Array.isArray(args) ? (args[0] ?? {}) : args);
-  if (!isFields(decoded)) throw new InvalidCallError("args must be an object");
-  return { path, args: decoded, encode: format === "json" ? encodeCleanJson : encodeWire };
+  const decoded = decodeWireValue(Array.isArray(args) ? (args[0] ?? {}) : args);
+  if (!isConvexObject(decoded)) throw new InvalidCallError("args must be an object");
+  return { path, args: decoded, encode: format === "json" ? encodeCleanJson : encodeWireValue };
 }

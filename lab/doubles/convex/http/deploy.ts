@@ -1,6 +1,6 @@
 /** Routes for `convex deploy` (the CLI's push protocol) and `convex env`. */
 import { brotliDecompressSync } from "node:zlib";
-import { InvalidPushError, type Deployments, type Push, type PushRequest } from "../deploy/deployments";
+import { InvalidPushError, type DeploymentStore, type EvaluatedPush, type PushRequest } from "../deploy/deployments";
 import type { EnvironmentChange, EnvironmentVariables } from "../deploy/environment";
 import type { DeclaredIndex, IndexChange } from "../deploy/schema-parser";
 import type { DocumentStore } from "../store/store";
@@ -8,7 +8,7 @@ import { errorResponse, jsonResponse, type Route } from "./server";
 
 export interface DeployDependencies {
   readonly store: DocumentStore;
-  readonly deployments: Deployments;
+  readonly deployments: DeploymentStore;
   readonly environment: EnvironmentVariables;
   /** Public URLs of the instance. */
   readonly origins: { readonly cloud: string; readonly site: string };
@@ -25,7 +25,7 @@ function indexDiff({ added, removed }: IndexChange) {
   };
 }
 
-function schemaChange({ id, indexes }: Push) {
+function schemaChange({ id, indexes }: EvaluatedPush) {
   return { allocatedComponentIds: {}, schemaIds: { "": id }, indexDiffs: { "": indexDiff(indexes) } };
 }
 
@@ -33,7 +33,7 @@ function schemaChange({ id, indexes }: Push) {
  * Returns the module analysis of a push, from which the Convex CLI generates code. It lists no functions, because the
  * double does not analyze modules.
  */
-function pushAnalysisJson({ next }: Push) {
+function pushAnalysisJson({ next }: EvaluatedPush) {
   const definition = {
     path: "",
     definitionType: { type: "app" },
@@ -45,7 +45,7 @@ function pushAnalysisJson({ next }: Push) {
   return {
     "": {
       definition,
-      schema: next.schema && schemaJson(next.declared.tables, next.declared.indexes, next.declared.schemaValidation),
+      schema: next.schema && toSchemaJson(next.declared.tables, next.declared.indexes, next.declared.schemaValidation),
       functions: {},
       udfConfig: {
         serverVersion: next.udfServerVersion,
@@ -59,7 +59,7 @@ function pushAnalysisJson({ next }: Push) {
 /**
  * Returns a schema in the backend's JSON format. Every document type is "any", because the double ignores validators.
  */
-export function schemaJson(tables: readonly string[], indexes: readonly DeclaredIndex[], schemaValidation: boolean) {
+export function toSchemaJson(tables: readonly string[], indexes: readonly DeclaredIndex[], schemaValidation: boolean) {
   const indexesOfTable = (table: string) =>
     indexes
       .filter(({ name }) => name.startsWith(`${table}.`))
@@ -89,7 +89,7 @@ type Handler = (request: Request) => Promise<Response>;
  * @param isAdmin verifies the admin key in a push's body
  * @param checkAuthorization returns an error response if a request lacks a valid Authorization header
  */
-export function deployRoutes(
+export function createDeployRoutes(
   { store, deployments, environment, origins }: DeployDependencies,
   isAdmin: (key: string) => boolean,
   checkAuthorization: (request: Request) => Response | undefined,

@@ -31,7 +31,7 @@ export function errorResponse(status: number, code: string, message: string): Re
 /**
  * Returns the route that calls public functions. As in the real backend, an error thrown by a function has status 200.
  */
-export function callRoute(caller: FunctionRunner): Route {
+export function createFunctionCallRoute(caller: FunctionRunner): Route {
   return async (request, url) => {
     if (request.method !== "POST" || !Object.hasOwn(FUNCTION_KIND_BY_PATH, url.pathname)) return undefined;
     const body: unknown = await request.json().catch(() => undefined);
@@ -65,7 +65,7 @@ function isUnavailable(error: Error): boolean {
   return error.name === "LeaseLost" || "code" in error || "errno" in error;
 }
 
-export function fileRoutes(files: StorageFiles): Route {
+export function createFileStorageRoutes(files: StorageFiles): Route {
   return async (request, url) => {
     if (url.pathname === "/api/storage/upload" && request.method === "POST") {
       if (!files.isValidUploadToken(url.searchParams.get("token") ?? ""))
@@ -95,7 +95,7 @@ export function fileRoutes(files: StorageFiles): Route {
 }
 
 /** Returns the route for /version (the health check), /instance_name, / and CORS preflight requests. */
-export function statusRoutes(instanceName: string, version: string): Route {
+export function createStatusRoutes(instanceName: string, version: string): Route {
   const text = (content: string) =>
     new Response(content, { headers: { "content-type": "text/plain; charset=utf-8", ...CORS_HEADERS } });
   return (request, url) => {

@@ -1,5 +1,12 @@
 /** The subset of Convex's sync protocol (WebSocket /api/<version>/sync) that query subscriptions need. */
-import { decodeWire, encodeInt64, encodeWire, isFields, type Fields, type Value } from "../values/value";
+import {
+  decodeWireValue,
+  encodeInt64,
+  encodeWireValue,
+  isConvexObject,
+  type ConvexObject,
+  type ConvexValue,
+} from "../values/value";
 
 /** The client messages that the double supports. */
 type ClientMessage =
@@ -23,7 +30,7 @@ interface StateVersion {
 
 interface Subscription {
   readonly path: string;
-  readonly args: Fields;
+  readonly args: ConvexObject;
   /** Last result sent to the client, as JSON, so that only changes are sent. */
   lastSent?: string;
 }
@@ -31,7 +38,7 @@ interface Subscription {
 export interface SyncDependencies {
   isAdmin(key: string): boolean;
   /** Runs a query. @param admin whether system queries are allowed */
-  query(path: string, args: Fields, admin: boolean): Promise<Value>;
+  query(path: string, args: ConvexObject, admin: boolean): Promise<ConvexValue>;
   send(message: object): void;
 }
 
@@ -95,8 +102,8 @@ export class SyncSession {
           if (this.subscriptions.delete(change.queryId))
             removed.push({ type: "QueryRemoved", queryId: change.queryId });
         } else {
-          const args = decodeWire(change.args[0] ?? {});
-          this.subscriptions.set(change.queryId, { path: change.udfPath, args: isFields(args) ? args : {} });
+          const args = decodeWireValue(change.args[0] ?? {});
+          this.subscriptions.set(change.queryId, { path: change.udfPath, args: isConvexObject(args) ? args : {} });
         }
       }
       this.sendTransition({ querySet: message.newVersion }, [...removed, ...(await this.collectChangedResults())]);
@@ -112,7 +119,7 @@ export class SyncSession {
     for (const [queryId, subscription] of this.subscriptions) {
       const common = { queryId, logLines: [], journal: null };
       const change = await this.parts.query(subscription.path, subscription.args, this.admin).then(
-        (value) => ({ type: "QueryUpdated", ...common, value: encodeWire(value) }),
+        (value) => ({ type: "QueryUpdated", ...common, value: encodeWireValue(value) }),
         (error: unknown) => ({
           type: "QueryFailed",
           ...common,

@@ -1,21 +1,21 @@
 /** The `_system` queries that the CLI and operators use. They require an admin key. */
-import type { Deployments } from "../deploy/deployments";
+import type { DeploymentStore } from "../deploy/deployments";
 import type { EnvironmentVariables } from "../deploy/environment";
-import { FUNCTIONS } from "../functions/registry";
+import { PUBLIC_FUNCTIONS } from "../functions/registry";
 import { STORAGE_TABLE } from "../schema";
-import { parseFileEntry } from "../storage-files";
+import { parseFileMetadata } from "../storage-files";
 import type { DocumentStore } from "../store/store";
 import type { ExportService } from "../transfer/export";
 import type { ImportRecord, ImportQueue } from "../transfer/import-queue";
 import { parseDocumentFields, type StoredDocument } from "../values/document";
-import type { Fields, Value } from "../values/value";
-import { schemaJson } from "./deploy";
+import type { ConvexObject, ConvexValue } from "../values/value";
+import { toSchemaJson } from "./deploy";
 
 export interface SystemQueryContext {
   readonly store: DocumentStore;
   readonly exports: ExportService;
   readonly imports: ImportQueue;
-  readonly deployments: Deployments;
+  readonly deployments: DeploymentStore;
   readonly environment: EnvironmentVariables;
   /** Public URL of the instance. */
   readonly cloudOrigin: string;
@@ -24,7 +24,7 @@ export interface SystemQueryContext {
 }
 
 /** Error of a system query that is temporarily unavailable and can be retried. */
-export class SystemUnavailable extends Error {
+export class SystemQueryUnavailableError extends Error {
   override readonly name = "SystemUnavailable";
   constructor(
     readonly reason: string,
@@ -35,7 +35,7 @@ export class SystemUnavailable extends Error {
 }
 
 /** Formats an import as `queryImport` returns it, but without the real backend's per-table checkpoints. */
-function serializeImport({ id, requested, mode, state }: ImportRecord): Fields {
+function serializeImport({ id, requested, mode, state }: ImportRecord): ConvexObject {
   const encodedState =
     state.state === "completed" ? { ...state, num_rows_written: BigInt(state.num_rows_written) } : state;
   return {
@@ -45,11 +45,11 @@ function serializeImport({ id, requested, mode, state }: ImportRecord): Fields {
     format: { format: "zip" },
     mode,
     requestor: { type: "snapshotImport" },
-    state: { ...encodedState } as Fields,
+    state: { ...encodedState } as ConvexObject,
   };
 }
 
-function serializeLatestExport(exports: ExportService): Value {
+function serializeLatestExport(exports: ExportService): ConvexValue {
   const latest = exports.latest;
   if (!latest) return null;
   if (latest.state !== "completed") return { state: latest.state, start_ts: BigInt(latest.start_ts) };
@@ -67,14 +67,14 @@ const MAX_PAGE_SIZE = 10_000;
 /**
  * Returns a document's client-visible fields. For file metadata, the size becomes a float and object keys are omitted.
  */
-function publicDocument(table: string, document: StoredDocument): Fields {
+function publicDocument(table: string, document: StoredDocument): ConvexObject {
   if (table !== STORAGE_TABLE) return parseDocumentFields(document);
-  const { contentType, sha256, size } = parseFileEntry(parseDocumentFields(document));
+  const { contentType, sha256, size } = parseFileMetadata(parseDocumentFields(document));
   return { _id: document.id, _creationTime: document.creationTime, contentType, sha256, size };
 }
 
 /** Returns a page of a table. The cursor encodes the last document's creation time and id. */
-async function readTablePage({ store }: SystemQueryContext, args: Fields): Promise<Value> {
+async function readTablePage({ store }: SystemQueryContext, args: ConvexObject): Promise<ConvexValue> {
   const {
     table,
     order = "asc",
@@ -97,9 +97,9 @@ async function readTablePage({ store }: SystemQueryContext, args: Fields): Promi
 }
 
 /** Lists the double's functions whose modules are deployed. Argument and return types are reported as "any". */
-function listFunctionSpecs({ deployments }: SystemQueryContext): Value {
+function listFunctionSpecs({ deployments }: SystemQueryContext): ConvexValue {
   const kinds = { query: "Query", mutation: "Mutation", action: "Action" } as const;
-  const deployed = Object.entries(FUNCTIONS).filter(([path]) => deployments.isDeployed(path));
+  const deployed = Object.entries(PUBLIC_FUNCTIONS).filter(([path]) => deployments.isDeployed(path));
   return deployed.map(([path, { kind }]) => ({
     identifier: path.replace(":", ".js:"),
     functionType: kinds[kind],
@@ -111,11 +111,16 @@ function listFunctionSpecs({ deployments }: SystemQueryContext): Value {
 
 function countDocuments({ store, countsFrom }: SystemQueryContext, table: string): Promise<number> {
   if (Date.now() < countsFrom)
-    throw new SystemUnavailable("TableSummariesUnavailable", "Table summary unavailable (still bootstrapping)");
+    throw new SystemQueryUnavailableError(
+      "TableSummariesUnavailable",
+      "Table summary unavailable (still bootstrapping)",
+    );
   return store.count(table);
 }
 
-const QUERIES: Readonly<Record<string, (parts: SystemQueryContext, args: Fields) => Value | Promise<Value>>> = {
+const QUERIES: Readonly<
+  Record<string, (parts: SystemQueryContext, args: ConvexObject) => ConvexValue | Promise<ConvexValue>>
+> = {
   "_system/cli/tables": ({ store }) => {
     const names = store
       .tables()
@@ -129,7 +134,7 @@ const QUERIES: Readonly<Record<string, (parts: SystemQueryContext, args: Fields)
   "_system/frontend/getSchemas": ({ deployments }) => {
     const { declared } = deployments.latest ?? {};
     return declared
-      ? { active: JSON.stringify(schemaJson(declared.tables, declared.indexes, declared.schemaValidation)) }
+      ? { active: JSON.stringify(toSchemaJson(declared.tables, declared.indexes, declared.schemaValidation)) }
       : {};
   },
   "_system/cli/convexUrl:cloudUrl": ({ cloudOrigin }) => cloudOrigin,
@@ -145,7 +150,11 @@ const QUERIES: Readonly<Record<string, (parts: SystemQueryContext, args: Fields)
 };
 
 /** Runs a system query by path. @throws Error if the query is unknown */
-export async function runSystemQuery(parts: SystemQueryContext, path: string, args: Fields): Promise<Value> {
+export async function runSystemQuery(
+  parts: SystemQueryContext,
+  path: string,
+  args: ConvexObject,
+): Promise<ConvexValue> {
   const name = path.replace(/\.js(?=:|$)/, "").replace(/:default$/, "");
   if (!Object.hasOwn(QUERIES, name))
     throw new Error(`Could not find system query '${path}'. The Convex double has ${Object.keys(QUERIES).join(", ")}.`);

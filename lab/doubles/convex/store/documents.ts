@@ -1,6 +1,6 @@
 /** Document operations available to a Convex function within its transaction. */
 import type { StoredDocument } from "../values/document";
-import type { Fields } from "../values/value";
+import type { ConvexObject } from "../values/value";
 
 export interface IndexRange {
   readonly table: string;
@@ -25,10 +25,10 @@ export interface DocumentReader {
 }
 
 export interface DocumentWriter extends DocumentReader {
-  insert(table: string, rows: readonly Fields[]): Promise<StoredDocument[]>;
+  insert(table: string, rows: readonly ConvexObject[]): Promise<StoredDocument[]>;
   patch(
     table: string,
-    changes: readonly { readonly document: StoredDocument; readonly fields: Fields }[],
+    changes: readonly { readonly document: StoredDocument; readonly fields: ConvexObject }[],
   ): Promise<void>;
   remove(table: string, ids: readonly string[]): Promise<void>;
 }

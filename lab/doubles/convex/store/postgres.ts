@@ -1,6 +1,6 @@
 /** Postgres implementation of `Database`, using Bun's built-in client. */
 import { SQL } from "bun";
-import type { Database, Dialect, Param, Row, Sql } from "./sql";
+import type { Database, Dialect, SqlParameter, Row, SqlExecutor } from "./sql";
 
 const dialect: Dialect = {
   json: "json",
@@ -16,8 +16,8 @@ interface StatementRunner {
   unsafe(text: string, params?: unknown[]): PromiseLike<unknown>;
 }
 
-const createSqlAdapter = (runner: StatementRunner): Sql => ({
-  all: async (text: string, params: readonly Param[] = []) => [
+const createSqlAdapter = (runner: StatementRunner): SqlExecutor => ({
+  all: async (text: string, params: readonly SqlParameter[] = []) => [
     ...((await runner.unsafe(text, [...params])) as Iterable<Row>),
   ],
 });

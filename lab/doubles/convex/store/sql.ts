@@ -1,10 +1,10 @@
 /** SQL interface of the document store, implemented by Postgres in the cluster and SQLite on the legacy host. */
-export type Param = string | number | null;
+export type SqlParameter = string | number | null;
 export type Row = Readonly<Record<string, unknown>>;
 
-export interface Sql {
+export interface SqlExecutor {
   /** Runs a statement with the placeholders $1, $2, … and returns all rows. */
-  all(text: string, params?: readonly Param[]): Promise<Row[]>;
+  all(text: string, params?: readonly SqlParameter[]): Promise<Row[]>;
 }
 
 /** SQL fragments that differ between Postgres and SQLite. */
@@ -26,10 +26,10 @@ export interface Dialect {
 export interface Database {
   readonly dialect: Dialect;
   /** Runs single read statements outside any transaction. */
-  readonly reads: Sql;
+  readonly reads: SqlExecutor;
   /** Runs `run` in a write transaction, which is rolled back if it throws. */
-  transaction<T>(run: (sql: Sql) => Promise<T>): Promise<T>;
+  transaction<T>(run: (sql: SqlExecutor) => Promise<T>): Promise<T>;
   /** Runs `run` in a read transaction that sees a consistent snapshot, despite concurrent writes. */
-  snapshot<T>(run: (sql: Sql) => Promise<T>): Promise<T>;
+  snapshot<T>(run: (sql: SqlExecutor) => Promise<T>): Promise<T>;
   close(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /** SQLite implementation of `Database`, for a backend without Postgres. */
 import { SQL } from "bun";
-import type { Database, Dialect, Param, Row, Sql } from "./sql";
+import type { Database, Dialect, SqlParameter, Row, SqlExecutor } from "./sql";
 
 const dialect: Dialect = {
   json: "text",
@@ -12,8 +12,8 @@ const dialect: Dialect = {
   selectStrings: (param) => `SELECT value FROM json_each(${param})`,
 };
 
-const createSqlAdapter = (file: SQL): Sql => ({
-  all: async (text: string, params: readonly Param[] = []) => [
+const createSqlAdapter = (file: SQL): SqlExecutor => ({
+  all: async (text: string, params: readonly SqlParameter[] = []) => [
     ...((await file.unsafe(text.replace(/\$(\d+)/g, "?$1"), [...params])) as Iterable<Row>),
   ],
 });
@@ -31,7 +31,7 @@ export async function openSqlite(path: string): Promise<Database> {
   return {
     dialect,
     reads: createSqlAdapter(reader),
-    transaction<T>(run: (sql: Sql) => Promise<T>): Promise<T> {
+    transaction<T>(run: (sql: SqlExecutor) => Promise<T>): Promise<T> {
       const turn = queue.then(async () => {
         await writer.unsafe("BEGIN IMMEDIATE");
         try {

@@ -1,11 +1,11 @@
 /** The Convex double's document store, persisted in a SQL database. */
-import { INDEXES, STORAGE_TABLE } from "../schema";
+import { INDEXES_BY_TABLE, STORAGE_TABLE } from "../schema";
 import { newDocument, patchDocument, type StoredDocument } from "../values/document";
 import { MutationBatcher } from "./mutation-batcher";
 import type { IndexRange, DocumentReader, DocumentWriter } from "./documents";
-import { Lease } from "./lease";
-import type { Database, Sql } from "./sql";
-import { Relation, type PageRequest, type Table } from "./tables";
+import { DatabaseWriterLease } from "./lease";
+import type { Database, SqlExecutor } from "./sql";
+import { DocumentSqlTable, type PageRequest, type TableMetadata } from "./tables";
 import { TableLocks } from "./table-locks";
 
 /** First number that Convex assigns to a user table. System tables have lower numbers. */
@@ -28,11 +28,11 @@ export class DocumentStore {
     (tables, run) => this.locks.serialized(tables, run),
     (run) => this.write((sql) => run(this.writer(sql))),
   );
-  private tablesByName = new Map<string, Table>();
+  private tablesByName = new Map<string, TableMetadata>();
 
   private constructor(
     private readonly db: Database,
-    private readonly lease: Lease,
+    private readonly lease: DatabaseWriterLease,
     private readonly onLeaseLost: (error: Error) => void,
   ) {}
 
@@ -41,7 +41,7 @@ export class DocumentStore {
    * @param onLeaseLost called on the first write after another backend has acquired the lease
    */
   static async open(db: Database, onLeaseLost: (error: Error) => void): Promise<DocumentStore> {
-    const store = new DocumentStore(db, await Lease.acquire(db), onLeaseLost);
+    const store = new DocumentStore(db, await DatabaseWriterLease.acquire(db), onLeaseLost);
     await store.write(async (sql) => {
       await sql.all(
         "CREATE TABLE IF NOT EXISTS tables (name text PRIMARY KEY, number integer NOT NULL, relation integer NOT NULL UNIQUE)",
@@ -50,7 +50,7 @@ export class DocumentStore {
     });
     await store.load();
     await store.dropStaged();
-    await store.ensureTables([STORAGE_TABLE, ...Object.keys(INDEXES)]);
+    await store.ensureTables([STORAGE_TABLE, ...Object.keys(INDEXES_BY_TABLE)]);
     return store;
   }
 
@@ -65,7 +65,7 @@ export class DocumentStore {
   }
 
   /** Runs a write transaction after verifying the lease. */
-  private async write<T>(run: (sql: Sql) => Promise<T>): Promise<T> {
+  private async write<T>(run: (sql: SqlExecutor) => Promise<T>): Promise<T> {
     try {
       return await this.db.transaction(async (sql) => {
         await this.lease.assertHeld(sql);
@@ -78,7 +78,7 @@ export class DocumentStore {
   }
 
   /** Returns all tables, including system tables (prefix `_`), ordered by number. */
-  tables(): Table[] {
+  tables(): TableMetadata[] {
     return [...this.tablesByName.values()];
   }
 
@@ -95,7 +95,7 @@ export class DocumentStore {
         if (this.tablesByName.has(name)) continue;
         const table = await this.write(async (sql) => {
           const made = { name, number: this.nextFreeTableNumber(name), relation: await this.newRelation(sql) };
-          await new Relation(sql, this.db.dialect, made.relation).createIndexes(name);
+          await new DocumentSqlTable(sql, this.db.dialect, made.relation).createIndexes(name);
           await this.attachRelation(sql, made);
           return made;
         });
@@ -116,7 +116,7 @@ export class DocumentStore {
   /**
    * Makes a SQL table the storage of a Convex table, and recreates the view convex_<table> for inspection with psql.
    */
-  private async attachRelation(sql: Sql, { name, number, relation }: Table): Promise<void> {
+  private async attachRelation(sql: SqlExecutor, { name, number, relation }: TableMetadata): Promise<void> {
     await sql.all(
       "INSERT INTO tables VALUES ($1, $2, $3) ON CONFLICT (name) DO UPDATE SET number = excluded.number, relation = excluded.relation",
       [name, number, relation],
@@ -126,21 +126,21 @@ export class DocumentStore {
     await sql.all(`CREATE VIEW "convex_${name}" AS SELECT id, creation_time, doc FROM documents_${relation}`);
   }
 
-  private async newRelation(sql: Sql): Promise<number> {
+  private async newRelation(sql: SqlExecutor): Promise<number> {
     const [row] = await sql.all(
       "INSERT INTO facts VALUES ('relations', '1') ON CONFLICT (name) DO UPDATE SET value = CAST(CAST(facts.value AS integer) + 1 AS text) RETURNING value",
     );
     const number = Number(row.value);
-    await new Relation(sql, this.db.dialect, number).create();
+    await new DocumentSqlTable(sql, this.db.dialect, number).create();
     return number;
   }
 
-  private relation(sql: Sql, name: string): Relation | undefined {
+  private relation(sql: SqlExecutor, name: string): DocumentSqlTable | undefined {
     const table = this.tablesByName.get(name);
-    return table && new Relation(sql, this.db.dialect, table.relation);
+    return table && new DocumentSqlTable(sql, this.db.dialect, table.relation);
   }
 
-  private reader(sql: Sql): DocumentReader {
+  private reader(sql: SqlExecutor): DocumentReader {
     return {
       range: async (query: IndexRange) => (await this.relation(sql, query.table)?.range(query)) ?? [],
       scan: (table, equal) => this.relation(sql, table)?.scan(equal) ?? noDocuments(),
@@ -148,7 +148,7 @@ export class DocumentStore {
     };
   }
 
-  private writer(sql: Sql): DocumentWriter {
+  private writer(sql: SqlExecutor): DocumentWriter {
     const relation = (name: string) => {
       const found = this.relation(sql, name);
       if (!found) throw new Error(`table ${name} was not announced by the mutation that writes it`);
@@ -207,12 +207,12 @@ export class DocumentStore {
 
   /** Inserts documents unchanged into a staged table. */
   async fill({ relation }: StagedTable, documents: readonly StoredDocument[]): Promise<void> {
-    await this.write((sql) => new Relation(sql, this.db.dialect, relation).insert(documents));
+    await this.write((sql) => new DocumentSqlTable(sql, this.db.dialect, relation).insert(documents));
   }
 
   /** Builds the indexes of a staged table after it has been filled. */
   async finish({ name, relation }: StagedTable): Promise<void> {
-    await this.write((sql) => new Relation(sql, this.db.dialect, relation).createIndexes(name));
+    await this.write((sql) => new DocumentSqlTable(sql, this.db.dialect, relation).createIndexes(name));
   }
 
   /** Inserts documents unchanged into a live table. */
@@ -265,7 +265,7 @@ export class DocumentStore {
     for (const row of rows) {
       const name = row.name as string;
       await this.write(async (sql) => {
-        await new Relation(sql, this.db.dialect, Number(name.slice(STAGED_KEY_PREFIX.length))).drop();
+        await new DocumentSqlTable(sql, this.db.dialect, Number(name.slice(STAGED_KEY_PREFIX.length))).drop();
         await sql.all("DELETE FROM facts WHERE name = $1", [name]);
       });
     }
@@ -304,13 +304,13 @@ export class DocumentStore {
 
   /** Calls `run` with a consistent snapshot of all tables. */
   snapshot<T>(
-    run: (tables: { table: Table; documents: () => AsyncIterable<StoredDocument> }[]) => Promise<T>,
+    run: (tables: { table: TableMetadata; documents: () => AsyncIterable<StoredDocument> }[]) => Promise<T>,
   ): Promise<T> {
     return this.db.snapshot((sql) =>
       run(
         this.tables().map((table) => ({
           table,
-          documents: () => new Relation(sql, this.db.dialect, table.relation).scan(),
+          documents: () => new DocumentSqlTable(sql, this.db.dialect, table.relation).scan(),
         })),
       ),
     );

@@ -1,12 +1,12 @@
 /**
  * SQL operations on the relation documents_<n>, which holds one Convex table's documents and has the schema's indexes.
  */
-import { INDEXES } from "../schema";
+import { INDEXES_BY_TABLE } from "../schema";
 import type { StoredDocument } from "../values/document";
 import type { IndexRange } from "./documents";
-import type { Dialect, Param, Row, Sql } from "./sql";
+import type { Dialect, SqlParameter, Row, SqlExecutor } from "./sql";
 
-export interface Table {
+export interface TableMetadata {
   readonly name: string;
   /** Convex's table number. Export and import preserve it. */
   readonly number: number;
@@ -31,11 +31,11 @@ function rowToDocument(row: Row): StoredDocument {
   return { id: row.id as string, creationTime: Number(row.creation_time), text: row.doc as string };
 }
 
-export class Relation {
+export class DocumentSqlTable {
   readonly name: string;
   private readonly columns: string;
   constructor(
-    private readonly sql: Sql,
+    private readonly sql: SqlExecutor,
     private readonly dialect: Dialect,
     relation: number,
   ) {
@@ -60,7 +60,7 @@ export class Relation {
    */
   async createIndexes(table: string): Promise<void> {
     await this.sql.all(`CREATE UNIQUE INDEX ${this.name}_id ON ${this.name} (id)`);
-    const indexes = Object.hasOwn(INDEXES, table) ? Object.values(INDEXES[table]) : [];
+    const indexes = Object.hasOwn(INDEXES_BY_TABLE, table) ? Object.values(INDEXES_BY_TABLE[table]) : [];
     for (const [i, fields] of [...indexes, []].entries()) {
       await this.sql.all(
         `CREATE INDEX ${this.name}_${i} ON ${this.name} (${[...fields.map((field) => this.fieldExpression(field)), "creation_time", "id"].join(", ")})`,
@@ -73,7 +73,7 @@ export class Relation {
   }
 
   async range({ equal, by, order = "asc", limit }: IndexRange): Promise<StoredDocument[]> {
-    const params: Param[] = [];
+    const params: SqlParameter[] = [];
     const param = (value: string) => `$${params.push(value)}`;
     const conditions = equal.map(([field, value]) =>
       value === null ? `${this.fieldExpression(field)} IS NULL` : `${this.fieldExpression(field)} = ${param(value)}`,
@@ -98,7 +98,7 @@ export class Relation {
   async *scan(equal: readonly (readonly [string, string])[] = []): AsyncGenerator<StoredDocument> {
     let after: StoredDocument | undefined;
     for (;;) {
-      const params: Param[] = [];
+      const params: SqlParameter[] = [];
       const conditions = equal.map(([field, value]) => `${this.fieldExpression(field)} = $${params.push(value)}`);
       if (after)
         conditions.push(`(creation_time, id) > ($${params.push(after.creationTime)}, $${params.push(after.id)})`);

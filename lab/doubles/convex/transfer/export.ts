@@ -2,11 +2,18 @@
 import { randomUUID } from "node:crypto";
 import type { ObjectStore } from "../objects/object-store";
 import { STORAGE_TABLE } from "../schema";
-import { parseFileEntry } from "../storage-files";
+import { parseFileMetadata } from "../storage-files";
 import type { DocumentStore } from "../store/store";
 import { parseDocumentFields, type StoredDocument } from "../values/document";
 import { toCanonicalText } from "../values/text";
-import { filePath, documentsPath, README_PATH, schemaPath, STORAGE_PATH, TABLES_PATH } from "./layout";
+import {
+  storedFilePath,
+  documentsPath,
+  README_PATH,
+  schemaPath,
+  FILE_METADATA_ENTRY_PATH,
+  TABLE_LIST_ENTRY_PATH,
+} from "./layout";
 import { ZipWriter } from "./zip-writer";
 
 /**
@@ -50,7 +57,7 @@ async function* documentTexts(documents: AsyncIterable<StoredDocument>): AsyncGe
 /** Yields file metadata as JSON lines, in the real backend's field order and without the internal object key. */
 async function* fileMetadataLines(documents: AsyncIterable<StoredDocument>): AsyncGenerator<string> {
   for await (const document of documents) {
-    const { sha256, size, contentType, internalId } = parseFileEntry(parseDocumentFields(document));
+    const { sha256, size, contentType, internalId } = parseFileMetadata(parseDocumentFields(document));
     const parts = [
       ["_id", document.id],
       ["_creationTime", document.creationTime],
@@ -74,7 +81,7 @@ export async function writeSnapshot(
     const userTables = tables.filter(({ table }) => !table.name.startsWith("_"));
     await zip.add(README_PATH, [Buffer.from(README_TEXT)]);
     await zip.add(
-      TABLES_PATH,
+      TABLE_LIST_ENTRY_PATH,
       encodeLines(userTables.map(({ table }) => JSON.stringify({ name: table.name, id: table.number }))),
     );
     for (const { table, documents } of userTables) {
@@ -85,11 +92,11 @@ export async function writeSnapshot(
     }
     const storage = tables.find(({ table }) => table.name === STORAGE_TABLE);
     if (!includeStorage || !storage) return;
-    await zip.add(STORAGE_PATH, encodeLines(fileMetadataLines(storage.documents())));
+    await zip.add(FILE_METADATA_ENTRY_PATH, encodeLines(fileMetadataLines(storage.documents())));
     for await (const document of storage.documents()) {
-      const { storageKey, contentType } = parseFileEntry(parseDocumentFields(document));
+      const { storageKey, contentType } = parseFileMetadata(parseDocumentFields(document));
       await zip.add(
-        filePath(document.id, contentType ?? undefined),
+        storedFilePath(document.id, contentType ?? undefined),
         objects.stream("files", storageKey) as unknown as AsyncIterable<Uint8Array>,
       );
     }

@@ -2,9 +2,9 @@
 import { randomUUID } from "node:crypto";
 import type { ObjectStore } from "../objects/object-store";
 import type { DocumentStore } from "../store/store";
-import { newId } from "../values/document";
+import { generateDocumentId } from "../values/document";
 import type { ImportFaultInjector } from "./faults";
-import { Importer, type ImportMode, type TableCount } from "./importer";
+import { Importer, type ImportMode, type TableImportCounts } from "./importer";
 import { Snapshot } from "./snapshot";
 import { concatenateParts, type UploadPart } from "./upload";
 
@@ -35,7 +35,7 @@ export interface ImportRecord {
 const METADATA_KEY_PREFIX = "import:";
 
 /** Returns the change summary that the CLI prints before it asks for confirmation. */
-export function formatChangeSummary(counts: readonly TableCount[], mode: ImportMode): string {
+export function formatChangeSummary(counts: readonly TableImportCounts[], mode: ImportMode): string {
   const rows = counts.map(({ table, create, present }) => [
     table,
     String(create),
@@ -110,7 +110,7 @@ export class ImportQueue {
   }
 
   private newRecord(parts: readonly UploadPart[], mode: ImportMode, state: ImportState): ImportRecord {
-    const record: ImportRecord = { id: newId(), requested: Date.now(), mode, parts, state };
+    const record: ImportRecord = { id: generateDocumentId(), requested: Date.now(), mode, parts, state };
     this.records.set(record.id, record);
     return record;
   }

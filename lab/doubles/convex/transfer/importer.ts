@@ -2,24 +2,24 @@
 import { createHash, randomUUID } from "node:crypto";
 import type { ObjectStore } from "../objects/object-store";
 import { STORAGE_TABLE } from "../schema";
-import { parseFileEntry, fileEntryToFields } from "../storage-files";
+import { parseFileMetadata, fileMetadataToFields } from "../storage-files";
 import type { DocumentStore, StagedTable } from "../store/store";
 import {
   parseDocumentFields,
   parseImportedDocument,
-  newCreationTime,
+  nextCreationTime,
   patchDocument,
   type StoredDocument,
 } from "../values/document";
 import { toCanonicalText } from "../values/text";
 import type { ImportFaultInjector } from "./faults";
-import { documentsPath, STORAGE_PATH } from "./layout";
-import { readBatches, type Snapshot } from "./snapshot";
+import { documentsPath, FILE_METADATA_ENTRY_PATH } from "./layout";
+import { readSnapshotBatches, type Snapshot } from "./snapshot";
 
 export const IMPORT_MODES = ["replaceAll", "replace", "requireEmpty", "append"] as const;
 export type ImportMode = (typeof IMPORT_MODES)[number];
 
-export interface TableCount {
+export interface TableImportCounts {
   readonly table: string;
   readonly create: number;
   readonly present: number;
@@ -48,8 +48,8 @@ export class Importer {
    * Returns the incoming and existing document counts per table. Reads the whole snapshot, so a damaged one fails
    * before any change.
    */
-  async preview(snapshot: Snapshot, mode: ImportMode): Promise<TableCount[]> {
-    const counts: TableCount[] = [];
+  async preview(snapshot: Snapshot, mode: ImportMode): Promise<TableImportCounts[]> {
+    const counts: TableImportCounts[] = [];
     for (const table of snapshot.tables) {
       await snapshot.notation(table);
       counts.push({
@@ -61,7 +61,7 @@ export class Importer {
     if (snapshot.hasStorage)
       counts.push({
         table: STORAGE_TABLE,
-        create: await snapshot.count(STORAGE_PATH),
+        create: await snapshot.count(FILE_METADATA_ENTRY_PATH),
         present: await this.store.count(STORAGE_TABLE),
       });
     const full = mode === "requireEmpty" ? counts.find(({ present, create }) => present > 0 && create > 0) : undefined;
@@ -81,7 +81,7 @@ export class Importer {
   }
 
   private async readDocumentBatches(snapshot: Snapshot, table: string): Promise<AsyncGenerator<StoredDocument[]>> {
-    return readBatches(snapshot, documentsPath(table), await snapshot.notation(table));
+    return readSnapshotBatches(snapshot, documentsPath(table), await snapshot.notation(table));
   }
 
   private async append(snapshot: Snapshot, progress: ImportProgress): Promise<number> {
@@ -145,7 +145,7 @@ export class Importer {
     return this.store.query(async (db) => {
       const keys: string[] = [];
       for await (const document of db.scan(STORAGE_TABLE))
-        keys.push(parseFileEntry(parseDocumentFields(document)).storageKey);
+        keys.push(parseFileMetadata(parseDocumentFields(document)).storageKey);
       return keys;
     });
   }
@@ -156,7 +156,7 @@ export class Importer {
    */
   private async *importFiles(snapshot: Snapshot): AsyncGenerator<StoredDocument[]> {
     const files = snapshot.files();
-    for await (const batch of readBatches(snapshot, STORAGE_PATH, "uniform")) {
+    for await (const batch of readSnapshotBatches(snapshot, FILE_METADATA_ENTRY_PATH, "uniform")) {
       const documents: StoredDocument[] = [];
       for (const document of batch) {
         const content = files.get(document.id);
@@ -168,7 +168,7 @@ export class Importer {
     for (const [id, content] of files)
       yield [
         await this.importFile(
-          parseImportedDocument(`{"_creationTime":${toCanonicalText(newCreationTime())},"_id":${JSON.stringify(id)}}`),
+          parseImportedDocument(`{"_creationTime":${toCanonicalText(nextCreationTime())},"_id":${JSON.stringify(id)}}`),
           content,
         ),
       ];
@@ -201,7 +201,7 @@ export class Importer {
       );
     return patchDocument(
       document,
-      fileEntryToFields({
+      fileMetadataToFields({
         internalId: (internalId as string | null | undefined) ?? storageKey,
         storageKey,
         sha256: actual,

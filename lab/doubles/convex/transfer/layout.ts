@@ -2,8 +2,8 @@
 import { STORAGE_TABLE } from "../schema";
 
 export const README_PATH = "README.md";
-export const TABLES_PATH = "_tables/documents.jsonl";
-export const STORAGE_PATH = `${STORAGE_TABLE}/documents.jsonl`;
+export const TABLE_LIST_ENTRY_PATH = "_tables/documents.jsonl";
+export const FILE_METADATA_ENTRY_PATH = `${STORAGE_TABLE}/documents.jsonl`;
 export const documentsPath = (table: string) => `${table}/documents.jsonl`;
 export const schemaPath = (table: string) => `${table}/generated_schema.jsonl`;
 
@@ -22,7 +22,7 @@ const EXTENSION_BY_CONTENT_TYPE: Readonly<Record<string, string>> = {
 };
 
 /** Returns a stored file's path in a snapshot. The extension is only a convenience; an import uses the id. */
-export function filePath(id: string, contentType?: string): string {
+export function storedFilePath(id: string, contentType?: string): string {
   return `${STORAGE_TABLE}/${id}${EXTENSION_BY_CONTENT_TYPE[contentType?.split(";")[0].trim() ?? ""] ?? ""}`;
 }
 
@@ -34,6 +34,6 @@ export function tableNameFromPath(path: string): string | undefined {
 
 /** Returns the id of the stored file at a snapshot path, or undefined for other paths. */
 export function fileIdFromPath(path: string): string | undefined {
-  const [, id] = path === STORAGE_PATH ? [] : (/^_storage\/([^/.]+)(?:\.[^/]*)?$/.exec(path) ?? []);
+  const [, id] = path === FILE_METADATA_ENTRY_PATH ? [] : (/^_storage\/([^/.]+)(?:\.[^/]*)?$/.exec(path) ?? []);
   return id;
 }

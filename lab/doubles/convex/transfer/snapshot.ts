@@ -1,9 +1,16 @@
 /** Reads the tables and stored files of a snapshot zip, for an import. */
 import { parseImportedDocument, type StoredDocument } from "../values/document";
-import { parseCanonicalText, type Notation } from "../values/text";
-import type { Fields } from "../values/value";
-import { fileIdFromPath, schemaPath, STORAGE_PATH, TABLE_NAME_PATTERN, tableNameFromPath, TABLES_PATH } from "./layout";
-import { splitLines, readDirectory, readEntry, type RandomAccessFile, type ZipEntry } from "./zip-reader";
+import { parseCanonicalText, type SnapshotNotation } from "../values/text";
+import type { ConvexObject } from "../values/value";
+import {
+  fileIdFromPath,
+  schemaPath,
+  FILE_METADATA_ENTRY_PATH,
+  TABLE_NAME_PATTERN,
+  tableNameFromPath,
+  TABLE_LIST_ENTRY_PATH,
+} from "./layout";
+import { splitLines, readCentralDirectory, readEntry, type RandomAccessFile, type ZipEntry } from "./zip-reader";
 
 /** Documents per import batch: about 500 KB of the app's rows. */
 const DOCUMENTS_PER_BATCH = 2000;
@@ -17,7 +24,7 @@ export class Snapshot {
 
   /** @throws Error if the file is not a valid snapshot */
   static async open(file: RandomAccessFile): Promise<Snapshot> {
-    const entries = await readDirectory(file);
+    const entries = await readCentralDirectory(file);
     const snapshot = new Snapshot(file, entries);
     for (const table of snapshot.tables)
       if (!TABLE_NAME_PATTERN.test(table))
@@ -34,7 +41,7 @@ export class Snapshot {
   }
 
   get hasStorage(): boolean {
-    return this.entries.some(({ path }) => path === STORAGE_PATH);
+    return this.entries.some(({ path }) => path === FILE_METADATA_ENTRY_PATH);
   }
 
   async *lines(path: string): AsyncGenerator<string> {
@@ -55,8 +62,8 @@ export class Snapshot {
   /** Returns the table numbers recorded in the snapshot, by table name. */
   async readTableNumbers(): Promise<Map<string, number>> {
     const numbers = new Map<string, number>();
-    for await (const line of this.lines(TABLES_PATH)) {
-      const { name, id } = parseCanonicalText(line) as Fields;
+    for await (const line of this.lines(TABLE_LIST_ENTRY_PATH)) {
+      const { name, id } = parseCanonicalText(line) as ConvexObject;
       if (typeof name === "string" && id !== undefined) numbers.set(name, Number(id));
     }
     return numbers;
@@ -66,7 +73,7 @@ export class Snapshot {
    * Returns the number notation that a table's generated_schema.jsonl declares. Without that file it is "legacy", in
    * which every number is a float, as in the real import.
    */
-  async notation(table: string): Promise<Notation> {
+  async notation(table: string): Promise<SnapshotNotation> {
     for await (const line of this.lines(schemaPath(table))) {
       const shape = JSON.parse(line) as unknown;
       if (shape === "uniform") return "uniform";
@@ -87,10 +94,10 @@ export class Snapshot {
 }
 
 /** Yields batches of a table's documents or of file metadata. @throws Error that names the first invalid row */
-export async function* readBatches(
+export async function* readSnapshotBatches(
   snapshot: Snapshot,
   path: string,
-  notation: Notation,
+  notation: SnapshotNotation,
 ): AsyncGenerator<StoredDocument[]> {
   let batch: StoredDocument[] = [];
   let row = 0;

@@ -11,7 +11,7 @@ export interface UploadPart {
 /** Size in bytes of the parts into which a single-request upload is split. */
 const PART_SIZE = 8 * 1024 * 1024;
 
-export async function putPart(
+export async function storeUploadPart(
   objects: ObjectStore,
   upload: string,
   number: number,
@@ -23,7 +23,7 @@ export async function putPart(
 }
 
 /** Stores a request body as parts, with constant memory use. */
-export async function putBody(
+export async function storeBodyAsParts(
   objects: ObjectStore,
   upload: string,
   body: AsyncIterable<Uint8Array>,
@@ -31,7 +31,7 @@ export async function putBody(
   const parts: UploadPart[] = [];
   let [held, size]: [Uint8Array[], number] = [[], 0];
   const flush = async () => {
-    parts.push(await putPart(objects, upload, parts.length + 1, Buffer.concat(held)));
+    parts.push(await storeUploadPart(objects, upload, parts.length + 1, Buffer.concat(held)));
     [held, size] = [[], 0];
   };
   for await (const chunk of body) {

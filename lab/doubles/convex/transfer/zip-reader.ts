@@ -73,7 +73,7 @@ async function locateCentralDirectory(file: RandomAccessFile): Promise<{ start: 
   return { count: tail.readUInt16LE(at + 10), size: tail.readUInt32LE(at + 12), start: tail.readUInt32LE(at + 16) };
 }
 
-export async function readDirectory(file: RandomAccessFile): Promise<ZipEntry[]> {
+export async function readCentralDirectory(file: RandomAccessFile): Promise<ZipEntry[]> {
   const { start, size, count } = await locateCentralDirectory(file);
   const all = await readExactRange(file, start, start + size);
   const entries: ZipEntry[] = [];

@@ -5,8 +5,8 @@
 import { randomBytes } from "node:crypto";
 import { scanCanonicalDocument } from "./canonical";
 import { JsonScanner } from "./scanner";
-import { parseCanonicalText, parseSnapshotText, toCanonicalText, type Notation } from "./text";
-import { isFields, type Fields, type Value } from "./value";
+import { parseCanonicalText, parseSnapshotText, toCanonicalText, type SnapshotNotation } from "./text";
+import { isConvexObject, type ConvexObject, type ConvexValue } from "./value";
 
 export interface StoredDocument {
   readonly id: string;
@@ -20,14 +20,14 @@ const BASE32_ALPHABET = "0123456789abcdefghjkmnpqrstvwxyz";
 /**
  * Returns a random id in Convex's format (32 characters of Crockford's base 32), but without an embedded table number.
  */
-export function newId(): string {
+export function generateDocumentId(): string {
   return Array.from(randomBytes(32), (byte) => BASE32_ALPHABET[byte & 31]).join("");
 }
 
 let lastCreationTime = 0;
 /** Smallest increment that a float64 can represent at the current Unix time in milliseconds. */
 const CREATION_TIME_STEP_MS = 2 ** -12;
-export function newCreationTime(now = Date.now()): number {
+export function nextCreationTime(now = Date.now()): number {
   lastCreationTime = now > lastCreationTime ? now : lastCreationTime + CREATION_TIME_STEP_MS;
   return lastCreationTime;
 }
@@ -49,8 +49,8 @@ function joinRawFields(parts: Map<string, string>): string {
   return `{${names.map((name) => `${JSON.stringify(name)}:${parts.get(name)!}`).join(",")}}`;
 }
 
-export function newDocument(fields: Fields): StoredDocument {
-  const [id, creationTime] = [newId(), newCreationTime()];
+export function newDocument(fields: ConvexObject): StoredDocument {
+  const [id, creationTime] = [generateDocumentId(), nextCreationTime()];
   return { id, creationTime, text: toCanonicalText({ ...fields, _creationTime: creationTime, _id: id }) };
 }
 
@@ -59,7 +59,7 @@ export function newDocument(fields: Fields): StoredDocument {
  * is generated.
  * @throws Error if the line is not a valid document
  */
-export function parseImportedDocument(line: string, notation: Notation = "uniform"): StoredDocument {
+export function parseImportedDocument(line: string, notation: SnapshotNotation = "uniform"): StoredDocument {
   const offsets = notation === "uniform" ? scanCanonicalDocument(line) : undefined;
   if (offsets?.id && offsets.creationTime) {
     return validateSystemFields(
@@ -69,13 +69,13 @@ export function parseImportedDocument(line: string, notation: Notation = "unifor
     );
   }
   const fields = parseSnapshotText(line, notation);
-  if (!isFields(fields)) throw new Error("a document must be an object");
+  if (!isConvexObject(fields)) throw new Error("a document must be an object");
   const wrong = Object.keys(fields).find((name) => name.startsWith("_") && name !== "_id" && name !== "_creationTime");
   if (wrong !== undefined)
     throw new Error(
       `Field name ${wrong} starts with an underscore, which is only allowed for system fields like '_id'.`,
     );
-  const { _id = newId(), _creationTime = newCreationTime() } = fields;
+  const { _id = generateDocumentId(), _creationTime = nextCreationTime() } = fields;
   return validateSystemFields(_id, _creationTime, toCanonicalText({ ...fields, _id, _creationTime }));
 }
 
@@ -91,7 +91,7 @@ function validateSystemFields(id: unknown, creationTime: unknown, text: string):
 }
 
 /** Returns the document with the given fields set, or removed if undefined. Other fields keep their exact text. */
-export function patchDocument(document: StoredDocument, fields: Fields): StoredDocument {
+export function patchDocument(document: StoredDocument, fields: ConvexObject): StoredDocument {
   const parts = splitRawFields(document.text);
   for (const [name, value] of Object.entries(fields)) {
     if (name === "_id" || name === "_creationTime") continue;
@@ -101,12 +101,12 @@ export function patchDocument(document: StoredDocument, fields: Fields): StoredD
   return { ...document, text: joinRawFields(parts) };
 }
 
-export function parseDocumentFields(document: StoredDocument): Fields {
-  return parseCanonicalText(document.text) as Fields;
+export function parseDocumentFields(document: StoredDocument): ConvexObject {
+  return parseCanonicalText(document.text) as ConvexObject;
 }
 
 /** Removes _id and _creationTime, as the app's functions do before they return a row. */
-export function omitSystemFields(fields: Fields): { [field: string]: Value | undefined } {
+export function omitSystemFields(fields: ConvexObject): { [field: string]: ConvexValue | undefined } {
   const { _id, _creationTime, ...rest } = fields;
   return rest;
 }

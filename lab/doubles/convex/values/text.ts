@@ -3,7 +3,7 @@
  * from an int64, fields are sorted by name, and floats are formatted as by Rust's ryu.
  */
 import { JsonScanner } from "./scanner";
-import { encodeFloat, isFields, unwrapTaggedValue, type Fields, type Value } from "./value";
+import { encodeFloat, isConvexObject, unwrapTaggedValue, type ConvexObject, type ConvexValue } from "./value";
 
 /** Floats below this magnitude, or at least SMALLEST_WITH_EXPONENT, are written with an exponent. */
 const SMALLEST_WITHOUT_EXPONENT = 1e-5;
@@ -24,17 +24,17 @@ export function formatFloat(value: number): string {
 }
 
 /** Serializes a value to its canonical text, exactly as an export writes it. */
-export function toCanonicalText(value: Value): string {
+export function toCanonicalText(value: ConvexValue): string {
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number")
     return Number.isFinite(value) ? formatFloat(value) : `{"$float":"${encodeFloat(value)}"}`;
   if (value instanceof Uint8Array) return `{"$bytes":"${Buffer.from(value).toString("base64")}"}`;
   if (Array.isArray(value)) return `[${value.map(toCanonicalText).join(",")}]`;
-  if (isFields(value)) {
+  if (isConvexObject(value)) {
     const names = Object.keys(value)
       .filter((name) => value[name] !== undefined)
       .sort();
-    return `{${names.map((name) => `${JSON.stringify(name)}:${toCanonicalText(value[name] as Value)}`).join(",")}}`;
+    return `{${names.map((name) => `${JSON.stringify(name)}:${toCanonicalText(value[name] as ConvexValue)}`).join(",")}}`;
   }
   return JSON.stringify(value);
 }
@@ -54,16 +54,16 @@ export function validateFieldName(name: string): string | undefined {
  * behaviour unless generated_schema.jsonl contains "uniform": every number becomes a float, and a tag is rejected as an
  * invalid field name.
  */
-export type Notation = "uniform" | "legacy";
+export type SnapshotNotation = "uniform" | "legacy";
 
 /** Parses a number. In "uniform" notation, one without a decimal point or exponent is an int64 if it fits. */
-function parseNumber(text: string, notation: Notation): number | bigint {
+function parseNumber(text: string, notation: SnapshotNotation): number | bigint {
   if (notation === "legacy" || /[.eE]/.test(text) || text === "-0") return Number(text);
   const whole = BigInt(text);
   return whole >= INT64_MIN && whole <= INT64_MAX ? whole : Number(text);
 }
 
-function decodeTaggedValue(fields: Fields): Value {
+function decodeTaggedValue(fields: ConvexObject): ConvexValue {
   const value = unwrapTaggedValue(fields);
   if (value === fields) throw new Error(validateFieldName(Object.keys(fields)[0]));
   if (typeof value === "number" && Number.isFinite(value) && value !== 0)
@@ -71,16 +71,16 @@ function decodeTaggedValue(fields: Fields): Value {
   return value;
 }
 
-function scanValue(scanner: JsonScanner, notation: Notation): Value {
+function scanValue(scanner: JsonScanner, notation: SnapshotNotation): ConvexValue {
   const scalar = scanner.readScalar();
   if (scalar) return "value" in scalar ? scalar.value : parseNumber(scalar.number, notation);
   if (scanner.isNext("[")) {
-    const list: Value[] = [];
+    const list: ConvexValue[] = [];
     scanner.scanArray(() => void list.push(scanValue(scanner, notation)));
     return list;
   }
   // Use a null prototype, so that "__proto__" is an ordinary field name.
-  const fields = Object.create(null) as Fields;
+  const fields = Object.create(null) as ConvexObject;
   let first: string | undefined;
   scanner.scanObject((name) => {
     first ??= name;
@@ -101,7 +101,7 @@ function scanValue(scanner: JsonScanner, notation: Notation): Value {
 const NEEDS_SCANNER = /(?:^|[:[,])\s*-?\d+\s*(?:$|[,}\]])|"(?:\$|__proto__)|\\u[dD]/;
 
 /** Parses and validates snapshot text, as an import does. @throws Error if the text is invalid */
-export function parseSnapshotText(text: string, notation: Notation): Value {
+export function parseSnapshotText(text: string, notation: SnapshotNotation): ConvexValue {
   const scanner = new JsonScanner(text);
   const value = scanValue(scanner, notation);
   scanner.expectEnd();
@@ -112,6 +112,6 @@ export function parseSnapshotText(text: string, notation: Notation): Value {
  * Parses a value in the exact format of an export. Uses JSON.parse, which is about twenty times faster than
  * `JsonScanner`, unless it would misread the text, as it would an int64.
  */
-export function parseCanonicalText(text: string): Value {
-  return NEEDS_SCANNER.test(text) ? parseSnapshotText(text, "uniform") : (JSON.parse(text) as Value);
+export function parseCanonicalText(text: string): ConvexValue {
+  return NEEDS_SCANNER.test(text) ? parseSnapshotText(text, "uniform") : (JSON.parse(text) as ConvexValue);
 }

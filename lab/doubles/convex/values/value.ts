@@ -4,11 +4,11 @@
  */
 
 /** A Convex value. `number` represents a float64, and `bigint` an int64. */
-export type Value =
-  null | boolean | number | bigint | string | Uint8Array | Value[] | { [field: string]: Value | undefined };
-export type Fields = { [field: string]: Value | undefined };
+export type ConvexValue =
+  null | boolean | number | bigint | string | Uint8Array | ConvexValue[] | { [field: string]: ConvexValue | undefined };
+export type ConvexObject = { [field: string]: ConvexValue | undefined };
 
-export function isFields(value: unknown): value is Fields {
+export function isConvexObject(value: unknown): value is ConvexObject {
   return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 }
 
@@ -36,7 +36,7 @@ export function encodeFloat(value: number): string {
 }
 
 /** Decodes {"$integer"}, {"$float"} and {"$bytes"} objects. Returns any other object unchanged. */
-export function unwrapTaggedValue(fields: Fields): Value {
+export function unwrapTaggedValue(fields: ConvexObject): ConvexValue {
   const names = Object.keys(fields);
   const content = fields[names[0]];
   if (names.length !== 1 || typeof content !== "string") return fields;
@@ -53,22 +53,22 @@ export function unwrapTaggedValue(fields: Fields): Value {
 }
 
 /** Decodes a value from parsed JSON in the wire format. Every plain number is a float. */
-export function decodeWire(json: unknown): Value {
-  if (Array.isArray(json)) return json.map(decodeWire);
-  if (typeof json !== "object" || json === null) return json as Value;
-  const fields: Fields = {};
-  for (const [name, value] of Object.entries(json)) fields[name] = decodeWire(value);
+export function decodeWireValue(json: unknown): ConvexValue {
+  if (Array.isArray(json)) return json.map(decodeWireValue);
+  if (typeof json !== "object" || json === null) return json as ConvexValue;
+  const fields: ConvexObject = {};
+  for (const [name, value] of Object.entries(json)) fields[name] = decodeWireValue(value);
   return unwrapTaggedValue(fields);
 }
 
 /** Encodes a value in the wire format, ready for JSON.stringify. */
-export function encodeWire(value: Value | undefined): unknown {
+export function encodeWireValue(value: ConvexValue | undefined): unknown {
   if (typeof value === "bigint") return { $integer: encodeInt64(value) };
   if (typeof value === "number") return isSpecialFloat(value) ? { $float: encodeFloat(value) } : value;
   if (value instanceof Uint8Array) return { $bytes: Buffer.from(value).toString("base64") };
-  if (Array.isArray(value)) return value.map(encodeWire);
-  if (isFields(value))
-    return Object.fromEntries(Object.entries(value).map(([name, content]) => [name, encodeWire(content)]));
+  if (Array.isArray(value)) return value.map(encodeWireValue);
+  if (isConvexObject(value))
+    return Object.fromEntries(Object.entries(value).map(([name, content]) => [name, encodeWireValue(content)]));
   return value;
 }
 
@@ -76,12 +76,12 @@ export function encodeWire(value: Value | undefined): unknown {
  * Encodes a value for `format: "json"`, ready for JSON.stringify: an int64 becomes a decimal string, and bytes become
  * base64.
  */
-export function encodeCleanJson(value: Value | undefined): unknown {
+export function encodeCleanJson(value: ConvexValue | undefined): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number") return isSpecialFloat(value) && !Object.is(value, -0) ? String(value) : value;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
   if (Array.isArray(value)) return value.map(encodeCleanJson);
-  if (isFields(value))
+  if (isConvexObject(value))
     return Object.fromEntries(Object.entries(value).map(([name, content]) => [name, encodeCleanJson(content)]));
   return value;
 }

@@ -2,11 +2,11 @@
 import { hasTailnet, tailnetPolicy } from "../../../../constructs/tailnet/policy";
 import type { Environment } from "../../../../environments/schema";
 
-export type AccessModel =
+export type TailnetAccessModel =
   | {
       readonly enabled: true;
       readonly tailnet: string;
-      readonly grants: readonly GrantModel[];
+      readonly grants: readonly TailnetGrantModel[];
       /** Number of Tailscale ACL tests in the policy. Tailscale evaluates them on every policy change. */
       readonly tests: number;
       readonly devices: readonly { readonly name: string; readonly tags: readonly string[] }[];
@@ -14,7 +14,7 @@ export type AccessModel =
     }
   | { readonly enabled: false; readonly reason: string };
 
-export interface GrantModel {
+export interface TailnetGrantModel {
   readonly from: readonly string[];
   readonly to: readonly string[];
   readonly ports: string;
@@ -22,7 +22,7 @@ export interface GrantModel {
   readonly purpose: string;
 }
 
-export function accessModel(env: Environment): AccessModel {
+export function buildTailnetAccessModel(env: Environment): TailnetAccessModel {
   if (!hasTailnet(env)) return { enabled: false, reason: env.tailnet.enabled ? "" : env.tailnet.reason };
   const policy = tailnetPolicy(env);
   return {

@@ -8,17 +8,17 @@ import type { Environment } from "../../../../environments/schema";
 import { pluralize } from "../../../command/format";
 import { groupBy } from "../../../command/collections";
 
-export type ParticipantKind = "people" | "job" | "cluster" | "outside";
+export type FlowParticipantKind = "people" | "job" | "cluster" | "outside";
 
 /** A caller or callee in the topology: a group of people, a job, the Nomad cluster, or an external system. */
 export interface FlowParticipant {
   readonly id: string;
-  readonly kind: ParticipantKind;
+  readonly kind: FlowParticipantKind;
   readonly label: string;
   readonly detail: string;
 }
 
-export interface Flow {
+export interface NetworkFlow {
   readonly from: string;
   readonly to: string;
   /** Destination ports or port ranges. Empty if Nomad assigns the port. */
@@ -28,7 +28,7 @@ export interface Flow {
 }
 
 /** Ids of the topology's callers and callees that are not jobs. */
-export const PARTICIPANT_IDS = {
+export const NON_JOB_PARTICIPANT_IDS = {
   users: "users",
   operators: "operators",
   nomad: "nomad",
@@ -39,7 +39,7 @@ export const PARTICIPANT_IDS = {
 } as const;
 
 /** Returns the callers and callees that are not jobs, in drawing order. */
-export function nonJobParticipants(env: Environment): FlowParticipant[] {
+export function listNonJobFlowParticipants(env: Environment): FlowParticipant[] {
   const { tailnet, legacy } = env;
   // The Nomad voters are the app nodes and the witness.
   const voters = env.nodes.length + 1;
@@ -50,18 +50,23 @@ export function nonJobParticipants(env: Environment): FlowParticipant[] {
   return [
     ...(tailnet.enabled
       ? [
-          { id: PARTICIPANT_IDS.users, kind: "people" as const, label: "Users", detail: tailnet.userGroup },
-          { id: PARTICIPANT_IDS.operators, kind: "people" as const, label: "Operators", detail: tailnet.operatorGroup },
+          { id: NON_JOB_PARTICIPANT_IDS.users, kind: "people" as const, label: "Users", detail: tailnet.userGroup },
+          {
+            id: NON_JOB_PARTICIPANT_IDS.operators,
+            kind: "people" as const,
+            label: "Operators",
+            detail: tailnet.operatorGroup,
+          },
         ]
       : []),
     {
-      id: PARTICIPANT_IDS.nomad,
+      id: NON_JOB_PARTICIPANT_IDS.nomad,
       kind: "cluster",
       label: "Nomad servers",
       detail: `quorum ${Math.floor(voters / 2) + 1} of ${voters}`,
     },
     {
-      id: PARTICIPANT_IDS.consul,
+      id: NON_JOB_PARTICIPANT_IDS.consul,
       kind: "outside",
       label: "Consul",
       detail: consulOnNodes
@@ -71,7 +76,7 @@ export function nonJobParticipants(env: Environment): FlowParticipant[] {
     ...(env.vault
       ? [
           {
-            id: PARTICIPANT_IDS.vault,
+            id: NON_JOB_PARTICIPANT_IDS.vault,
             kind: "outside" as const,
             label: "Vault",
             detail: existing(env.vault.servers.length),
@@ -79,7 +84,7 @@ export function nonJobParticipants(env: Environment): FlowParticipant[] {
         ]
       : []),
     {
-      id: PARTICIPANT_IDS.exchanges,
+      id: NON_JOB_PARTICIPANT_IDS.exchanges,
       kind: "outside",
       label: "Exchanges",
       detail: tailnet.enabled && tailnet.exitNodeTag ? `via ${tailnet.exitNodeTag}` : "direct from the nodes",
@@ -88,7 +93,7 @@ export function nonJobParticipants(env: Environment): FlowParticipant[] {
       ? []
       : [
           {
-            id: PARTICIPANT_IDS.legacy,
+            id: NON_JOB_PARTICIPANT_IDS.legacy,
             kind: "outside" as const,
             label: "Legacy processes",
             detail: legacy.host.node === undefined ? legacy.host.tailnetAddress : `on ${legacy.host.node}`,
@@ -98,12 +103,12 @@ export function nonJobParticipants(env: Environment): FlowParticipant[] {
 }
 
 /** Returns all network flows, merged into one per caller and callee. */
-export function deriveNetworkFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
+export function deriveNetworkFlows(env: Environment, specs: readonly JobSpec[]): NetworkFlow[] {
   const all = [...userAndOperatorFlows(env, specs), ...specs.flatMap((spec) => jobFlows(env, spec, specs))];
   return [...groupBy(all, ({ from, to }) => `${from} ${to}`).values()].map((pair) => pair.reduce(mergeFlows));
 }
 
-function mergeFlows(known: Flow, flow: Flow): Flow {
+function mergeFlows(known: NetworkFlow, flow: NetworkFlow): NetworkFlow {
   return {
     ...known,
     ports: [...new Set([...known.ports, ...flow.ports])],
@@ -115,12 +120,12 @@ function mergeFlows(known: Flow, flow: Flow): Flow {
  * Finds a job's outgoing flows from the Consul service names (`host:port`, or libpq's `host port=`) and the legacy
  * address in its configuration, and from its secrets and workload identities.
  */
-function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): Flow[] {
+function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): NetworkFlow[] {
   const text = spec.group.tasks
     .flatMap((task) => [...Object.values(task.env ?? {}), ...(task.templates ?? []).map((template) => template.data)])
     .join("\n");
   const from = spec.id;
-  const found: Flow[] = [];
+  const found: NetworkFlow[] = [];
   const domain = env.consul.domain.replace(/\./g, "\\.");
   for (const [, , name, port] of text.matchAll(
     new RegExp(`(^|[^a-z0-9-])_?(gvfx-[a-z-]+)(?:\\._tcp)?\\.service\\.${domain}(?:(?::| port=)(\\d+))?`, "gm"),
@@ -133,13 +138,13 @@ function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): F
     new RegExp(`\\b${env.legacy.host.tailnetAddress.replace(/\./g, "\\.")}:(\\d+)`, "g"),
   )) {
     if (!env.legacy.retired)
-      found.push({ from, to: PARTICIPANT_IDS.legacy, ports: [port], what: "until traffic is switched" });
+      found.push({ from, to: NON_JOB_PARTICIPANT_IDS.legacy, ports: [port], what: "until traffic is switched" });
   }
   return [...found, ...flowsImpliedBySecrets(env, from, specs), ...clusterFlows(env, spec)];
 }
 
 /** Infers a job's flows to Postgres and the exchanges from the secrets that it may read. */
-function flowsImpliedBySecrets(env: Environment, from: JobName, specs: readonly JobSpec[]): Flow[] {
+function flowsImpliedBySecrets(env: Environment, from: JobName, specs: readonly JobSpec[]): NetworkFlow[] {
   const reads = (field: string): boolean =>
     SECRETS.some((secret) => secret.field === field && secret.readers.includes(from));
   return [
@@ -147,28 +152,35 @@ function flowsImpliedBySecrets(env: Environment, from: JobName, specs: readonly 
       ? [{ from, to: JOBS.postgres, ports: [String(env.ports.postgres)], what: "via the secret TIMESCALE_URL" }]
       : []),
     ...(reads("BINGX_API_KEY")
-      ? [{ from, to: PARTICIPANT_IDS.exchanges, ports: ["443"], what: "with its exchange keys" }]
+      ? [{ from, to: NON_JOB_PARTICIPANT_IDS.exchanges, ports: ["443"], what: "with its exchange keys" }]
       : []),
   ];
 }
 
-function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Flow[] {
+function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): NetworkFlow[] {
   return [
     ...(tasks.some((task) => task.vaultRole)
       ? [
           {
             from: id,
-            to: PARTICIPANT_IDS.vault,
+            to: NON_JOB_PARTICIPANT_IDS.vault,
             ports: [String(CLUSTER_PORTS.vault)],
             what: "reads its secrets with its workload identity",
           },
         ]
       : []),
     ...(!env.vault && secretPathsFor(id).length > 0
-      ? [{ from: id, to: PARTICIPANT_IDS.nomad, ports: [], what: "reads its secrets with its workload identity" }]
+      ? [
+          {
+            from: id,
+            to: NON_JOB_PARTICIPANT_IDS.nomad,
+            ports: [],
+            what: "reads its secrets with its workload identity",
+          },
+        ]
       : []),
     ...(tasks.some((task) => task.readsConsul)
-      ? [{ from: id, to: PARTICIPANT_IDS.consul, ports: [], what: "reads Consul through its node's agent" }]
+      ? [{ from: id, to: NON_JOB_PARTICIPANT_IDS.consul, ports: [], what: "reads Consul through its node's agent" }]
       : []),
   ];
 }
@@ -177,7 +189,7 @@ function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Flow
  * Returns the flows that the tailnet policy grants to users and operators, by matching each granted port to its
  * listener.
  */
-function userAndOperatorFlows(env: Environment, specs: readonly JobSpec[]): Flow[] {
+function userAndOperatorFlows(env: Environment, specs: readonly JobSpec[]): NetworkFlow[] {
   if (!hasTailnet(env)) return [];
   const { tailnet, legacy } = env;
   const tags = tailnetTags(env);
@@ -187,20 +199,22 @@ function userAndOperatorFlows(env: Environment, specs: readonly JobSpec[]): Flow
       tags: [tags.app, tags.db],
       ports: spec.group.ports.flatMap((p) => (p.static === undefined ? [] : [Number(p.static)])),
     })),
-    { to: PARTICIPANT_IDS.nomad, tags: [tags.server], ports: [CLUSTER_PORTS.nomadHttp] },
+    { to: NON_JOB_PARTICIPANT_IDS.nomad, tags: [tags.server], ports: [CLUSTER_PORTS.nomadHttp] },
     {
-      to: PARTICIPANT_IDS.consul,
+      to: NON_JOB_PARTICIPANT_IDS.consul,
       tags: consulServers(env),
       ports: [CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.consulHttps],
     },
-    ...(env.vault ? [{ to: PARTICIPANT_IDS.vault, tags: vaultServers(env), ports: [CLUSTER_PORTS.vault] }] : []),
+    ...(env.vault
+      ? [{ to: NON_JOB_PARTICIPANT_IDS.vault, tags: vaultServers(env), ports: [CLUSTER_PORTS.vault] }]
+      : []),
     ...(legacy.retired
       ? []
-      : [{ to: PARTICIPANT_IDS.legacy, tags: legacyHost(env), ports: [...Object.values(legacy.ports)] }]),
+      : [{ to: NON_JOB_PARTICIPANT_IDS.legacy, tags: legacyHost(env), ports: [...Object.values(legacy.ports)] }]),
   ];
   const people = [
-    { id: PARTICIPANT_IDS.users, group: tailnet.userGroup },
-    { id: PARTICIPANT_IDS.operators, group: tailnet.operatorGroup },
+    { id: NON_JOB_PARTICIPANT_IDS.users, group: tailnet.userGroup },
+    { id: NON_JOB_PARTICIPANT_IDS.operators, group: tailnet.operatorGroup },
   ];
   return people.flatMap(({ id, group }) =>
     listeners.flatMap((listener) => {

@@ -2,7 +2,7 @@
 import { imageRolesOf, pinnedRepository, type ImageLock, type ImageRole } from "../../../../contracts/images";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
-import { tagToPin } from "../../first/pin-images";
+import { selectImageTagToPin } from "../../first/pin-images";
 
 export interface ImageModel {
   readonly role: ImageRole;
@@ -16,14 +16,14 @@ export interface ImageModel {
   readonly jobs: readonly string[];
 }
 
-export function imageModels(env: Environment, lock: ImageLock, specs: readonly JobSpec[]): ImageModel[] {
+export function buildImageModels(env: Environment, lock: ImageLock, specs: readonly JobSpec[]): ImageModel[] {
   const repositoryOf = (role: ImageRole): string => pinnedRepository(env.images[role], lock[role]);
   return imageRolesOf(env).map((role) => ({
     role,
     repository: repositoryOf(role),
     digest: lock[role].digest,
     source: lock[role].source,
-    tag: tagToPin(role, lock),
+    tag: selectImageTagToPin(role, lock),
     jobs: specs
       .filter((spec) => spec.group.tasks.some((task) => task.image.split("@")[0] === repositoryOf(role)))
       .map((spec) => spec.id),

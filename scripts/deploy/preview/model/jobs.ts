@@ -42,11 +42,11 @@ export interface PortModel {
 }
 
 /** Builds the specification of every job in an environment. */
-export function jobSpecs(env: Environment, lock: ImageLock): Record<JobKey, JobSpec> {
+export function buildAllJobSpecs(env: Environment, lock: ImageLock): Record<JobKey, JobSpec> {
   return Object.fromEntries(JOB_KEYS.map((key) => [key, JOB_BUILDERS[key](env, lock)])) as Record<JobKey, JobSpec>;
 }
 
-export function jobModel(env: Environment, key: JobKey, spec: JobSpec, stack: string): JobModel {
+export function buildJobModel(env: Environment, key: JobKey, spec: JobSpec, stack: string): JobModel {
   const { group } = spec;
   const nodes = env.nodes.map((node) => node.name).filter((name) => mayRunOn(group, name));
   return {

@@ -13,7 +13,7 @@ export interface NodeModel {
   readonly machine: string;
 }
 
-export function nodeModels(env: Environment): NodeModel[] {
+export function buildNodeModels(env: Environment): NodeModel[] {
   return [
     ...env.nodes.map((node) => ({
       name: node.name,

@@ -15,7 +15,7 @@ export interface SecretPathModel {
   readonly fields: readonly Pick<Secret, "field" | "origin" | "required" | "purpose">[];
 }
 
-export function secretModels(env: Environment): SecretPathModel[] {
+export function buildSecretPathModels(env: Environment): SecretPathModel[] {
   const deployed = jobsOf(env);
   // Derive the required secrets from the jobs, because an environment can require a secret that is optional in the
   // secrets catalog. Skip those that only operators read, since no job waits for them.

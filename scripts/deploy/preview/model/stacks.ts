@@ -35,7 +35,7 @@ export interface CrossStackReference {
 }
 
 /** Returns a model of each stack, in deploy order. */
-export function stackModels(stacks: Readonly<Record<string, SynthesizedStack>>): StackModel[] {
+export function buildStackModels(stacks: Readonly<Record<string, SynthesizedStack>>): StackModel[] {
   return deployOrder(stacks).map((id) => {
     const { terraform } = stacks[id];
     const resources = listNamedBlocks(terraform.resource);
@@ -52,7 +52,7 @@ export function stackModels(stacks: Readonly<Record<string, SynthesizedStack>>):
 }
 
 /** Returns the id of the stack that deploys a job, if any does. */
-export function stackOfJob(job: string, stacks: Readonly<Record<string, SynthesizedStack>>): string | undefined {
+export function findStackOfJob(job: string, stacks: Readonly<Record<string, SynthesizedStack>>): string | undefined {
   return Object.keys(stacks).find((id) => Object.hasOwn(stacks[id].terraform.resource?.nomad_job ?? {}, job));
 }
 

@@ -1,20 +1,20 @@
 /** Renders the sections of the preview page, from the same model as the terminal output. */
 import type { PlatformModel } from "../model";
 import type { StackModel } from "../model/stacks";
-import { topologySvg } from "../topology";
+import { renderTopologySvg } from "../topology";
 import {
   summarizeStack,
   mergeCrossStackReferences,
-  overviewLines,
+  buildOverviewLines,
   joinWithAnd,
   findSharedJobSettings,
 } from "../shared-text";
 import { pluralize } from "../../../command/format";
 import type { Section } from "./document";
 import { html, rawHtml, type Html } from "./html";
-import { dataTable } from "./table";
+import { renderHtmlTable } from "./table";
 
-export function previewSections(model: PlatformModel): Section[] {
+export function renderPreviewSections(model: PlatformModel): Section[] {
   return [
     { id: "topology", title: "Topology", body: renderTopologySection(model) },
     { id: "stacks", title: "Stacks", body: renderStacksSection(model) },
@@ -27,7 +27,7 @@ export function previewSections(model: PlatformModel): Section[] {
 }
 
 export function renderOverview(model: PlatformModel): Html {
-  return html`<dl class="digest">${overviewLines(model).map(({ about, text, attention }) => {
+  return html`<dl class="digest">${buildOverviewLines(model).map(({ about, text, attention }) => {
     const kind = rawHtml(attention ? ' class="attention"' : "");
     return html`<dt${kind}>${about}</dt><dd${kind}>${text}</dd>
 `;
@@ -43,11 +43,11 @@ function renderTopologySection(model: PlatformModel): Html {
     what,
   ]);
   return html`<figure>
-${topologySvg(model, "wide")}
-${topologySvg(model, "narrow")}
+${renderTopologySvg(model, "wide")}
+${renderTopologySvg(model, "narrow")}
 <figcaption>Columns are nodes. Lines run from caller (dot) to callee (arrow). A dashed box is a single allocation that may run on either node. “any” is a dynamic port; every port is open on the tailnet only.</figcaption>
 </figure>
-${dataTable(
+${renderHtmlTable(
   "nodes",
   ["node", "address", "runs", "machine"],
   model.nodes.map(({ name, address, runs, machine }) => [
@@ -57,7 +57,7 @@ ${dataTable(
     machine,
   ]),
 )}
-<details><summary>As a table: ${pluralize(model.flows.length, "flow")}</summary>${dataTable("flows", ["from", "to", "port", "how"], rows)}</details>`;
+<details><summary>As a table: ${pluralize(model.flows.length, "flow")}</summary>${renderHtmlTable("flows", ["from", "to", "port", "how"], rows)}</details>`;
 }
 
 function renderStacksSection(model: PlatformModel): Html {
@@ -67,7 +67,7 @@ function renderStacksSection(model: PlatformModel): Html {
 <h3 class="above-table">Cross-stack references</h3>
 ${
   crossings.length
-    ? dataTable(
+    ? renderHtmlTable(
         "crossings",
         ["from", "to", "value", "for"],
         crossings.map(({ from, to, value, usedBy }) => [from, joinWithAnd(to), renderCode(value), joinWithAnd(usedBy)]),
@@ -98,7 +98,7 @@ function renderJobsSection(model: PlatformModel): Html {
     html`${job.update}<small>${shared.updateLimit || !job.updateLimit ? "" : `${job.updateLimit}; `}on failure ${job.failure}</small>`,
     html`<small>${job.why}</small>`,
   ]);
-  return html`<p>Count, placement, health check and update strategy of each job. ${shared.sentence}</p>${dataTable("jobs", ["job", "count", "placement", "health", "update", "why"], rows)}`;
+  return html`<p>Count, placement, health check and update strategy of each job. ${shared.sentence}</p>${renderHtmlTable("jobs", ["job", "count", "placement", "health", "update", "why"], rows)}`;
 }
 
 function renderAccessSection({ access: model }: PlatformModel): Html {
@@ -117,7 +117,7 @@ function renderAccessSection({ access: model }: PlatformModel): Html {
     ([name, is]) => html`<dt>${name}</dt><dd class="mono">${joinWithAnd(is as readonly string[])}</dd>
 `,
   )}</dl>
-${dataTable("grants", ["from", "to", "ports", "why"], rows)}`;
+${renderHtmlTable("grants", ["from", "to", "ports", "why"], rows)}`;
 }
 
 function renderSecretsSection({ secrets: paths, secretStore }: PlatformModel): Html {
@@ -126,7 +126,7 @@ function renderSecretsSection({ secrets: paths, secretStore }: PlatformModel): H
     html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${renderCode(field)}<small>${required ? "required" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
     readers.length ? readers.join(", ") : "operators only",
   ]);
-  return html`<p>Secrets and their paths in ${secretStore}. The first deploy creates the generated and derived ones, and prompts for the operator's.</p>${dataTable("secrets", ["path", "fields", "read by"], rows)}`;
+  return html`<p>Secrets and their paths in ${secretStore}. The first deploy creates the generated and derived ones, and prompts for the operator's.</p>${renderHtmlTable("secrets", ["path", "fields", "read by"], rows)}`;
 }
 
 function renderImagesSection(model: PlatformModel): Html {
@@ -139,7 +139,7 @@ function renderImagesSection(model: PlatformModel): Html {
   const consequence = model.requireImageDigests
     ? "The first deploy pins an image that has none; any other deploy refuses it."
     : "This environment deploys images without a digest, too.";
-  return html`<p>Digests are kept in images.lock.json. ${consequence}</p>${dataTable("images", ["image", "state", "digest", "run by"], rows)}`;
+  return html`<p>Digests are kept in images.lock.json. ${consequence}</p>${renderHtmlTable("images", ["image", "state", "digest", "run by"], rows)}`;
 }
 
 function renderGuardrailsSection(model: PlatformModel): Html {

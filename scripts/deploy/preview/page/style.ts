@@ -6,7 +6,7 @@ const LIGHT_HUES = ["#9a7300", "#5d6675", "#2460b0", "#0d7f72", "#7448bd", "#b83
 const DARK_HUES = ["#e3b93f", "#a3adbd", "#74a9f0", "#4cc5b4", "#b394f0", "#f07f9d", "#f0a05a", "#93cf66", "#5cc3e0"];
 
 /** Number of distinct flow line colors. Further lines reuse them. */
-export const HUE_COUNT = LIGHT_HUES.length;
+export const FLOW_COLOR_COUNT = LIGHT_HUES.length;
 
 const formatHueVariables = (hues: readonly string[]): string =>
   hues.map((hue, index) => `--hue${index}:${hue}`).join(";");
@@ -14,7 +14,7 @@ const HUE_STROKE_RULES = LIGHT_HUES.map(
   (_, index) => `.hue${index}{stroke:var(--hue${index});--wire:var(--hue${index})}`,
 ).join("\n");
 
-export const STYLE = rawHtml(`
+export const PREVIEW_PAGE_CSS = rawHtml(`
 :root{color-scheme:light dark;
   --paper:#fbfaf7;--card:#fff;--ink:#1c1e22;--quiet:#5c626c;--line:#e3dfd5;--tint:#f3f0e8;--gold:#8a6700;--attention:#9a3c00;--attention-tint:#fdf0e2;
   ${formatHueVariables(LIGHT_HUES)}}

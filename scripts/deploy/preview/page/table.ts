@@ -5,7 +5,11 @@ import { html, type Html } from "./html";
  * @param name the table's CSS class
  * @param head the column titles. The first column contains the row headers.
  */
-export function dataTable(name: string, head: readonly string[], rows: readonly (readonly (string | Html)[])[]): Html {
+export function renderHtmlTable(
+  name: string,
+  head: readonly string[],
+  rows: readonly (readonly (string | Html)[])[],
+): Html {
   return html`<div class="table"><table class="${name}">
 <thead><tr>${head.map((title) => html`<th scope="col">${title}</th>`)}</tr></thead>
 <tbody>${rows.map(

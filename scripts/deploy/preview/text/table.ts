@@ -19,7 +19,7 @@ export function formatWrappedTable(
 ): string[] {
   const widths = columnWidths(rows, width - indent, gap);
   return rows.flatMap((row) => {
-    const cells = row.map((cell, column) => wrap(cell, widths[column]));
+    const cells = row.map((cell, column) => wrapWords(cell, widths[column]));
     const height = Math.max(1, ...cells.map((lines) => lines.length));
     return Array.from({ length: height }, (_, line) =>
       (
@@ -55,7 +55,7 @@ export function formatParagraph(text: string, { width, indent = 2 }: TableOption
 }
 
 /** Word-wraps text to `width` characters. A longer word gets its own line. */
-export function wrap(text: string, width: number): string[] {
+export function wrapWords(text: string, width: number): string[] {
   const lines: string[] = [];
   for (const word of text.split(" ")) {
     const last = lines.at(-1);

@@ -1,33 +1,33 @@
 /** Assigns a job's allocations to the node columns of the topology diagram. */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { PlatformModel } from "../model";
-import { PARTICIPANT_IDS, type FlowParticipant } from "../model/flows";
+import { NON_JOB_PARTICIPANT_IDS, type FlowParticipant } from "../model/flows";
 import type { JobModel, PortModel } from "../model/jobs";
-import type { Column } from "./columns";
+import type { NodeColumn } from "./columns";
 
 /**
  * A box that represents a job's allocations. It sits in one node's column, or spans several ("floating") if the node is
  * not fixed.
  */
 export interface AllocationBox {
-  readonly from: Column;
-  readonly to: Column;
+  readonly from: NodeColumn;
+  readonly to: NodeColumn;
   readonly floating: boolean;
   readonly lines: readonly string[];
 }
 
 /** Label that lists Nomad's API, RPC and gossip ports. */
-export const NOMAD_PORTS = `${CLUSTER_PORTS.nomadHttp} ${CLUSTER_PORTS.nomadRpc} ${CLUSTER_PORTS.nomadSerf}`;
+export const NOMAD_PORTS_LABEL = `${CLUSTER_PORTS.nomadHttp} ${CLUSTER_PORTS.nomadRpc} ${CLUSTER_PORTS.nomadSerf}`;
 
 export function placeAllocationBoxes(
   model: PlatformModel,
   party: FlowParticipant,
-  columns: readonly Column[],
+  columns: readonly NodeColumn[],
 ): AllocationBox[] {
-  if (party.id === PARTICIPANT_IDS.nomad)
+  if (party.id === NON_JOB_PARTICIPANT_IDS.nomad)
     return columns
       .filter((column) => !column.below)
-      .map((column) => ({ from: column, to: column, floating: false, lines: [NOMAD_PORTS] }));
+      .map((column) => ({ from: column, to: column, floating: false, lines: [NOMAD_PORTS_LABEL] }));
   const job = model.jobs.find(({ id }) => id === party.id)!;
   const eligible = columns.filter((column) => job.nodes.includes(column.node));
   const lines = [

@@ -1,10 +1,10 @@
 /** Lays out the nodes as columns of the topology diagram. */
 import type { PlatformModel } from "../model";
 import type { NodeModel } from "../model/nodes";
-import { NOMAD_PORTS } from "./allocations";
+import { NOMAD_PORTS_LABEL } from "./allocations";
 import type { LayoutDimensions } from "./layout";
 
-export interface Column {
+export interface NodeColumn {
   /** Id of the box that frames the column. */
   readonly id: string;
   readonly node: string;
@@ -24,7 +24,7 @@ export function layOutNodeColumns(
   { nodes }: PlatformModel,
   { width, witness }: LayoutDimensions,
   left: number,
-): Column[] {
+): NodeColumn[] {
   const apps = nodes.filter((node) => node.role === "app");
   const witnesses = nodes.filter((node) => node.role === "witness");
   const room = width - left - 1 - (witness ? witnesses.length * (witness + GAP) : 0);
@@ -38,9 +38,9 @@ export function layOutNodeColumns(
   return [...appColumns, ...witnessColumns];
 }
 
-function nodeColumn(node: NodeModel, x: number, width: number, below: boolean): Column {
+function nodeColumn(node: NodeModel, x: number, width: number, below: boolean): NodeColumn {
   const role = node.role === "witness" ? "votes, runs no job" : node.data ? "jobs and data" : "jobs";
-  const lines = [node.address ?? "known after apply", role, ...(below ? [`Nomad server ${NOMAD_PORTS}`] : [])];
+  const lines = [node.address ?? "known after apply", role, ...(below ? [`Nomad server ${NOMAD_PORTS_LABEL}`] : [])];
   return {
     id: `node ${node.name}`,
     node: node.name,

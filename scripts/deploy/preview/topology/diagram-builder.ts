@@ -1,10 +1,10 @@
 /** Builds the topology diagram's boxes and labels row by row, from top to bottom. */
 import type { FlowParticipant } from "../model/flows";
-import type { Column } from "./columns";
+import type { NodeColumn } from "./columns";
 import type { AllocationBox } from "./allocations";
 import { truncateToWidth, splitIntoTwoLines, type Box, type Label, type TextStyle } from "./drawing";
 import type { LayoutDimensions } from "./layout";
-import type { Anchor } from "./wires";
+import type { RowAttachmentEdge } from "./wires";
 
 const LINE_HEIGHT = 15;
 const ROW_GAP = 14;
@@ -16,14 +16,14 @@ export class DiagramBuilder {
   readonly boxes: Box[] = [];
   readonly labels: Label[] = [];
   /** The edge at which flow lines meet each row, by participant id. */
-  readonly anchors = new Map<string, Anchor>();
+  readonly anchors = new Map<string, RowAttachmentEdge>();
   private y = 2;
   private nodesTop = 0;
 
   constructor(
     private readonly measures: LayoutDimensions,
     private readonly gutter: number,
-    private readonly columns: readonly Column[],
+    private readonly columns: readonly NodeColumn[],
   ) {}
 
   get height(): number {
@@ -138,7 +138,7 @@ export class DiagramBuilder {
    * determines the frames' height.
    */
   endNodeColumns(): void {
-    const frame = ({ id, x, width, witness }: Column, y: number, height: number): Box => ({
+    const frame = ({ id, x, width, witness }: NodeColumn, y: number, height: number): Box => ({
       id,
       x,
       y,
@@ -161,7 +161,7 @@ export class DiagramBuilder {
     this.y += 8;
   }
 
-  private addColumnHeader({ id, x, width, name, lines }: Column): void {
+  private addColumnHeader({ id, x, width, name, lines }: NodeColumn): void {
     this.addLabel(id, x + 12, this.y + 20, width - 20, name, "name");
     lines.forEach((line, index) =>
       this.addLabel(id, x + 12, this.y + 36 + index * LINE_HEIGHT, width - 20, line, index === 0 ? "port" : "detail"),
@@ -181,6 +181,6 @@ export class DiagramBuilder {
   }
 }
 
-function columnHeaderHeight(columns: readonly Column[]): number {
+function columnHeaderHeight(columns: readonly NodeColumn[]): number {
   return 28 + Math.max(...columns.map(({ lines }) => lines.length)) * LINE_HEIGHT;
 }

@@ -38,31 +38,31 @@ export const TEXT_METRICS: Readonly<
 };
 
 /** The flow lines of one lane: a vertical line at `x`, with a branch to each caller and callee. */
-export interface Wires {
+export interface FlowLineGroup {
   /** Index into the color palette. */
   readonly hue: number;
   readonly title: string;
   readonly x: number;
-  readonly ends: readonly WireEnd[];
+  readonly ends: readonly FlowLineEnd[];
 }
 
-export interface WireEnd {
+export interface FlowLineEnd {
   /** The x coordinate at which the line meets its row. */
   readonly x: number;
   readonly y: number;
   readonly called: boolean;
 }
 
-export interface Drawing {
+export interface TopologyDrawing {
   readonly width: number;
   readonly height: number;
   readonly boxes: readonly Box[];
   readonly labels: readonly Label[];
-  readonly wires: readonly Wires[];
+  readonly wires: readonly FlowLineGroup[];
 }
 
 /** Estimates a text's width in pixels. Overestimates, because the reader's fonts are unknown. */
-export function textWidth(text: string, style: TextStyle): number {
+export function estimateTextWidth(text: string, style: TextStyle): number {
   const { size, letter, monospaced } = TEXT_METRICS[style];
   return [...text].reduce((sum, character) => sum + (monospaced ? 1 : relativeWidth(character)), 0) * size * letter;
 }
@@ -75,9 +75,9 @@ function relativeWidth(character: string): number {
 
 /** Truncates text with an ellipsis if it does not fit in `width` pixels. */
 export function truncateToWidth(text: string, width: number, style: TextStyle): Pick<Label, "text" | "whole"> {
-  if (textWidth(text, style) <= width) return { text };
+  if (estimateTextWidth(text, style) <= width) return { text };
   let kept = [...text];
-  while (kept.length > 1 && textWidth(`${kept.join("")}…`, style) > width) kept = kept.slice(0, -1);
+  while (kept.length > 1 && estimateTextWidth(`${kept.join("")}…`, style) > width) kept = kept.slice(0, -1);
   return { text: `${kept.join("")}…`, whole: text };
 }
 
@@ -85,6 +85,6 @@ export function truncateToWidth(text: string, width: number, style: TextStyle): 
 export function splitIntoTwoLines(text: string, width: number, style: TextStyle): string[] {
   const words = text.split(" ");
   let first = words.length;
-  while (first > 1 && textWidth(words.slice(0, first).join(" "), style) > width) first -= 1;
+  while (first > 1 && estimateTextWidth(words.slice(0, first).join(" "), style) > width) first -= 1;
   return first === words.length ? [text] : [words.slice(0, first).join(" "), words.slice(first).join(" ")];
 }

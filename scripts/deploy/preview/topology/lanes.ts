@@ -2,9 +2,9 @@
  * Groups flows into lanes: vertical lines beside the diagram's rows that connect callers to callees. Lanes never
  * overlap, so the diagram stays readable with any number of flows. Flows with the same callers share a lane.
  */
-import type { Flow, FlowParticipant } from "../model/flows";
+import type { NetworkFlow, FlowParticipant } from "../model/flows";
 
-export interface Lane {
+export interface FlowLane {
   readonly callers: readonly string[];
   readonly called: readonly string[];
   /** The lane's position, counted outward from the diagram's rows; 0 is the nearest. */
@@ -16,7 +16,7 @@ export interface Lane {
  * Groups flows into lanes, and assigns each lane a column.
  * @param rows the diagram's rows, top to bottom. A flow whose caller or callee has no row is omitted.
  */
-export function assignFlowsToLanes(rows: readonly FlowParticipant[], flows: readonly Flow[]): Lane[] {
+export function assignFlowsToLanes(rows: readonly FlowParticipant[], flows: readonly NetworkFlow[]): FlowLane[] {
   const row = new Map(rows.map((party, index) => [party.id, index]));
   const drawn = flows.filter((flow) => row.has(flow.from) && row.has(flow.to));
   const people = new Set(rows.filter((party) => party.kind === "people").map((party) => party.id));
@@ -42,14 +42,14 @@ export function assignFlowsToLanes(rows: readonly FlowParticipant[], flows: read
 /**
  * Groups flows into lanes: one per caller (`from`), or one per set of callees that have the same callers (`callers`).
  */
-function groupFlows(flows: readonly Flow[], by: "from" | "callers"): Flow[][] {
+function groupFlows(flows: readonly NetworkFlow[], by: "from" | "callers"): NetworkFlow[][] {
   const callersOf = (to: string): string =>
     flows
       .filter((flow) => flow.to === to)
       .map((flow) => flow.from)
       .sort()
       .join(" ");
-  const groups = new Map<string, Flow[]>();
+  const groups = new Map<string, NetworkFlow[]>();
   for (const flow of flows) {
     const key = by === "from" ? flow.from : callersOf(flow.to);
     groups.set(key, [...(groups.get(key) ?? []), flow]);
@@ -57,7 +57,7 @@ function groupFlows(flows: readonly Flow[], by: "from" | "callers"): Flow[][] {
   return [...groups.values()];
 }
 
-function formatLaneTooltip(group: readonly Flow[]): string {
+function formatLaneTooltip(group: readonly NetworkFlow[]): string {
   return group
     .map(({ from, to, ports, what }) => `${from} → ${to}${ports.length ? ` ${ports.join(" ")}` : ""}: ${what}`)
     .join("\n");
@@ -67,8 +67,11 @@ function formatLaneTooltip(group: readonly Flow[]): string {
  * Assigns lanes to columns, with the shortest nearest to the rows. Lanes share a column if their row ranges do not
  * overlap.
  */
-function packLanesIntoColumns(joined: readonly Omit<Lane, "column">[], row: ReadonlyMap<string, number>): Lane[] {
-  const extent = ({ callers, called }: Omit<Lane, "column">): [number, number] => {
+function packLanesIntoColumns(
+  joined: readonly Omit<FlowLane, "column">[],
+  row: ReadonlyMap<string, number>,
+): FlowLane[] {
+  const extent = ({ callers, called }: Omit<FlowLane, "column">): [number, number] => {
     const touched = [...callers, ...called].map((id) => row.get(id)!);
     return [Math.min(...touched), Math.max(...touched)];
   };

@@ -5,11 +5,11 @@ import type { PlatformModel } from "../model";
 import type { FlowParticipant } from "../model/flows";
 import { layOutNodeColumns } from "./columns";
 import { placeAllocationBoxes } from "./allocations";
-import type { Drawing } from "./drawing";
+import type { TopologyDrawing } from "./drawing";
 import { assignFlowsToLanes } from "./lanes";
 import { describeReachability } from "./notes";
 import { DiagramBuilder } from "./diagram-builder";
-import { routeWires } from "./wires";
+import { routeFlowLines } from "./wires";
 
 /** Dimensions of a diagram layout, in pixels. */
 export interface LayoutDimensions {
@@ -31,7 +31,7 @@ export const NARROW_LAYOUT: LayoutDimensions = { width: 358, lane: 7, names: 0, 
 /** Width reserved for arrows between the lanes and the rows, in pixels. */
 const ARROW_AREA_WIDTH = 18;
 
-export function layOutTopology(model: PlatformModel, measures: LayoutDimensions): Drawing {
+export function layOutTopology(model: PlatformModel, measures: LayoutDimensions): TopologyDrawing {
   const rows = sortRows(model);
   const drawn = assignFlowsToLanes(rows, model.flows);
   const gutter = (Math.max(-1, ...drawn.map((lane) => lane.column)) + 1) * measures.lane + ARROW_AREA_WIDTH;
@@ -55,7 +55,7 @@ export function layOutTopology(model: PlatformModel, measures: LayoutDimensions)
     height,
     boxes,
     labels,
-    wires: routeWires(drawn, rows, anchors, (column) => gutter - ARROW_AREA_WIDTH + 2 - column * measures.lane),
+    wires: routeFlowLines(drawn, rows, anchors, (column) => gutter - ARROW_AREA_WIDTH + 2 - column * measures.lane),
   };
 }
 

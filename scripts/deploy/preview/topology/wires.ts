@@ -1,10 +1,10 @@
 /** Computes the points at which flow lines meet the rows of the topology diagram. */
 import type { FlowParticipant } from "../model/flows";
-import type { WireEnd, Wires } from "./drawing";
-import type { Lane } from "./lanes";
+import type { FlowLineEnd, FlowLineGroup } from "./drawing";
+import type { FlowLane } from "./lanes";
 
 /** The left edge of a row, where flow lines attach. */
-export interface Anchor {
+export interface RowAttachmentEdge {
   readonly x: number;
   readonly top: number;
   readonly bottom: number;
@@ -13,18 +13,18 @@ export interface Anchor {
 /** Space reserved for an arrowhead, in pixels. */
 const ARROWHEAD_LENGTH = 4;
 
-export function routeWires(
-  drawn: readonly Lane[],
+export function routeFlowLines(
+  drawn: readonly FlowLane[],
   rows: readonly FlowParticipant[],
-  anchors: ReadonlyMap<string, Anchor>,
+  anchors: ReadonlyMap<string, RowAttachmentEdge>,
   laneX: (column: number) => number,
-): Wires[] {
-  const ends = new Map<Lane, WireEnd[]>(drawn.map((lane) => [lane, []]));
+): FlowLineGroup[] {
+  const ends = new Map<FlowLane, FlowLineEnd[]>(drawn.map((lane) => [lane, []]));
   const middle = (id: string): number => (anchors.get(id)!.top + anchors.get(id)!.bottom) / 2;
   for (const { id } of rows) {
     const { x, top, bottom } = anchors.get(id)!;
     // Lanes that lead upward attach above those that lead downward, which reduces crossings.
-    const pull = (lane: Lane): number => {
+    const pull = (lane: FlowLane): number => {
       const others = [...lane.callers, ...lane.called].filter((other) => other !== id).map(middle);
       return others.reduce((sum, y) => sum + y, 0) / others.length - middle(id);
     };

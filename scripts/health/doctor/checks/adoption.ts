@@ -5,18 +5,18 @@ import { formatAdoptionPlan, planAdoption, type AdoptionPlan } from "../../../de
 import { SshFailure } from "../../../systems/ssh";
 import type { Check } from "../check";
 import type { DoctorContext } from "../context";
-import { probedNodes } from "../probe/plan";
+import { listNodesToProbe } from "../probe/plan";
 
 export function adoptionChecks(env: Environment): Check[] {
   if (!env.nomad.adopt) return [];
-  const needs = probedNodes(env).map(({ user, host, port }) => `ssh ${user}@${host}:${port}`);
+  const needs = listNodesToProbe(env).map(({ user, host, port }) => `ssh ${user}@${host}:${port}`);
   return [
     { id: "nomad.adoption", target: "Nomad", title: "adoption of the existing cluster", needs, run: checkAdoption },
   ];
 }
 
 async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext): Promise<Outcome> {
-  const targets = new Map(probedNodes(env).map((node) => [node.name, sshTarget(node)]));
+  const targets = new Map(listNodesToProbe(env).map((node) => [node.name, sshTarget(node)]));
   if (!targets.has(env.witness.name))
     return fail(
       "the witness is one of the servers to adopt, and has no SSH settings",

@@ -15,7 +15,7 @@ import type { Connection } from "../../../systems/connection";
 import { findStoredSecret } from "../../../systems/secrets";
 import { runScript, SshFailure } from "../../../systems/ssh";
 import type { Check, SkippedCheck } from "../check";
-import { probedNodes } from "../probe/plan";
+import { listNodesToProbe } from "../probe/plan";
 
 type S3Settings = NonNullable<Environment["dataPlane"]["backup"]["s3"]>;
 
@@ -50,7 +50,7 @@ export async function planBucketCheck(connection: Connection): Promise<{ checks:
   if (!accessKeyId || !secretAccessKey)
     return skip("its key is not stored yet, or no token for the secret store is set");
 
-  const node = probedNodes(env).find(({ name }) => name !== env.dataPlane.node)!;
+  const node = listNodesToProbe(env).find(({ name }) => name !== env.dataPlane.node)!;
   const run: Check["run"] = ({ sshTarget, programOptions }) =>
     checkBucket(s3, { accessKeyId, secretAccessKey }, (script) =>
       runScript(sshTarget(node), script, programOptions),

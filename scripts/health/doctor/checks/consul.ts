@@ -6,7 +6,7 @@ import { consulCurlHint, type ConsulServer } from "../../../systems/consul/clien
 import { AUTH_METHOD_DESCRIPTION } from "../../../systems/vault-ownership";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { clockOutcome } from "../clock";
+import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
 import { checkService, type CheckedService } from "../../../systems/service-check";
 import { MAX_CONSUL_MINORS_BEHIND, MIN_TOKEN_LIFETIME, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
@@ -45,7 +45,7 @@ export function consulChecks(env: Environment): Check[] {
     check("answers", "reachable, with a leader", false, checkLeader),
     check("datacenter", "datacenter", false, checkDatacenter),
     check("clock", "clock", false, async (context) =>
-      clockOutcome(
+      checkClockOffset(
         (await context.consul.leader()).clock,
         MAX_SERVER_CLOCK_SKEW,
         "identities that Nomad signs would be refused",
@@ -56,13 +56,13 @@ export function consulChecks(env: Environment): Check[] {
     check("default-deny", "anonymous access denied", false, checkDefaultDeny),
     check("token", "deploy token", true, checkDeployToken),
     check("servers", "expected servers are healthy", true, async (context) =>
-      withServers(context, (servers) => serversOutcome(env, servers)),
+      withServers(context, (servers) => checkConsulServerHealth(env, servers)),
     ),
     check("versions", "versions", true, async (context) =>
       withServers(context, (servers) =>
         allNodes(env).every(({ name }) => hasExistingConsul(env, name))
           ? pass(`servers ${listVersions(servers)}; foundation installs no agent`)
-          : versionsOutcome(env.versions.consul.version, servers),
+          : checkConsulVersionSkew(env.versions.consul.version, servers),
       ),
     ),
     ...(onNodes
@@ -206,7 +206,10 @@ async function withServers(
   return servers ? judge(servers) : inconclusive("the token may not see the servers (operator:read)", SET_TOKEN_FIX);
 }
 
-export function serversOutcome({ consul }: Pick<Environment, "consul">, servers: readonly ConsulServer[]): Outcome {
+export function checkConsulServerHealth(
+  { consul }: Pick<Environment, "consul">,
+  servers: readonly ConsulServer[],
+): Outcome {
   const missing = consul.servers.filter((address) => !servers.some((server) => server.address === address));
   const unhealthy = servers.filter((server) => !server.healthy);
   if (missing.length > 0)
@@ -223,7 +226,7 @@ export function serversOutcome({ consul }: Pick<Environment, "consul">, servers:
 }
 
 /** Checks that the agent version that foundation installs is compatible with the existing servers. */
-export function versionsOutcome(agents: string, servers: readonly ConsulServer[]): Outcome {
+export function checkConsulVersionSkew(agents: string, servers: readonly ConsulServer[]): Outcome {
   const seen = listVersions(servers);
   if (servers.length === 0)
     return inconclusive("Consul lists no server", "On a Consul server: consul operator raft list-peers");

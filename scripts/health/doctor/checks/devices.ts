@@ -58,7 +58,7 @@ function matchDevicesByAddress({ addresses }: ExpectedDevice, devices: readonly 
   }));
 }
 
-export function deviceOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
+export function checkDeviceAddresses(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
   const found = matchDevicesByAddress(expected, devices);
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   const named = expected.name === undefined ? undefined : devices.find((device) => device.name === expected.name);
@@ -116,7 +116,7 @@ export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readon
  * Checks that the devices have their required tags.
  * @param defined whether the tailnet's policy defines a tag; an undefined tag cannot be assigned yet
  */
-export function tagOutcome(
+export function checkRequiredDeviceTags(
   expected: ExpectedDevice,
   devices: readonly TailnetDevice[],
   defined: (tag: string) => boolean,

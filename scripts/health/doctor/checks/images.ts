@@ -3,10 +3,10 @@ import { imageRolesOf, nodePlatform, pinnedRepository, SILO, type ImageRole } fr
 import { imageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
-import { tagToPin } from "../../../deploy/first/pin-images";
+import { selectImageTagToPin } from "../../../deploy/first/pin-images";
 import { parseImageLocation } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
-import { registryName } from "../../../systems/registry";
+import { canonicalRegistryName } from "../../../systems/registry";
 import type { Check } from "../check";
 import { fail, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
@@ -29,7 +29,7 @@ export function imageChecks(env: Environment): Check[] {
       run: (context) =>
         checkService(
           service,
-          () => checkImage(context, role, image, lock[role].digest ?? tagToPin(role, lock)),
+          () => checkImage(context, role, image, lock[role].digest ?? selectImageTagToPin(role, lock)),
           context.registryAt(host) === context.registry ? "registry.answers" : undefined,
         ),
     };
@@ -64,7 +64,7 @@ async function checkImage(context: DoctorContext, role: ImageRole, image: string
 }
 
 function needsLogin({ images: { registry } }: Environment, host: string): boolean {
-  return host === registryName(registry.host) && registry.credentials.delivery !== "none";
+  return host === canonicalRegistryName(registry.host) && registry.credentials.delivery !== "none";
 }
 
 function suggestFix({ name }: Environment, role: ImageRole, image: string): string {

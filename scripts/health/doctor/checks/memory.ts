@@ -1,12 +1,12 @@
 /** Compares the app's memory limits with what it needs and what the app nodes have. */
 import type { Environment } from "../../../../environments/schema";
 import { inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { warn, type Check } from "../check";
+import { passWithWarning, type Check } from "../check";
 import { formatMib, planMemory } from "../../../systems/app/memory-limits";
-import { probedNodes } from "../probe/plan";
+import { listNodesToProbe } from "../probe/plan";
 
 export function memoryCheck(env: Environment): Check {
-  const nodes = probedNodes(env).filter(({ role }) => role === "app");
+  const nodes = listNodesToProbe(env).filter(({ role }) => role === "app");
   return {
     id: "app.memory",
     target: "app",
@@ -53,5 +53,8 @@ export function memoryOutcome(env: Environment, totalsMib: readonly number[]): O
       ? [`add memory to ${smallNodes.map(({ name }) => name).join(" and ")}, then run gvfx doctor again`]
       : []),
   ];
-  return warn(["the app may run out of memory under load, such as training", ...findings].join("\n"), fixes.join("; "));
+  return passWithWarning(
+    ["the app may run out of memory under load, such as training", ...findings].join("\n"),
+    fixes.join("; "),
+  );
 }

@@ -4,8 +4,8 @@
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import type { ConsulAgent, ReadableAgent, TokenRole } from "../existing-consul/agent";
-import { missingUnitSettings, settingsCommands, tokenCommands } from "../existing-consul/fix";
+import type { ConsulAgent, InspectedConsulAgent, TokenRole } from "../existing-consul/agent";
+import { missingUnitSettings, buildSettingsFixCommands, buildTokenSetupCommands } from "../existing-consul/fix";
 import { deniesByDefault, missingSettings } from "../existing-consul/settings";
 import type { ProbedNode } from "../probe/plan";
 import { MIN_EXISTING_CONSUL_VERSION } from "../thresholds";
@@ -23,7 +23,7 @@ export function consulSettingsOutcome(env: Environment, node: Node, agent: Consu
   if (missing.length === 0) return pass(`Consul ${Version}, ${ServerMode ? "server" : "client"}`);
   return fail(
     `needs ${missing.join(", ")}`,
-    [`On ${node.name}, and on one node at a time:`, ...settingsCommands(agent, settings)].join("\n"),
+    [`On ${node.name}, and on one node at a time:`, ...buildSettingsFixCommands(agent, settings)].join("\n"),
   );
 }
 
@@ -31,7 +31,7 @@ export function consulSettingsOutcome(env: Environment, node: Node, agent: Consu
 function checkUnfixableProblems(
   { consul }: Environment,
   { name }: Node,
-  { config }: ReadableAgent,
+  { config }: InspectedConsulAgent,
 ): Outcome | undefined {
   if (config.DevMode)
     return fail("runs with -dev, so a restart loses the lease and every token", `On ${name}: start it without -dev`);
@@ -66,7 +66,7 @@ export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
     `has no stored ${missing.join(" or ")} token with the needed rights`,
     [
       `On ${node.name}, ${first}with a management token in CONSUL_HTTP_TOKEN:`,
-      ...tokenCommands(node.name, missing),
+      ...buildTokenSetupCommands(node.name, missing),
     ].join("\n"),
   );
 }

@@ -9,7 +9,7 @@ import {
   MIN_CONSUL_DISK_SPACE,
   MIN_FREE_INODE_FRACTION,
   MIN_IMAGE_DISK_SPACE,
-  MIN_SYNC_SAMPLES,
+  MIN_SYNC_WRITE_SAMPLES,
   MIN_NOMAD_DISK_SPACE,
   MAX_SYNC_LATENCY_P99,
   MIN_VOLUME_DISK_SPACE,
@@ -103,7 +103,9 @@ export function syncLatencyOutcome(
   const words = timed
     .map(({ path, p99, samples }) => `${path}: 99 % of ${samples} writes within ${p99?.toFixed(1)} ms`)
     .join(", ");
-  const slow = timed.filter(({ p99, samples }) => samples < MIN_SYNC_SAMPLES || (p99 ?? Infinity) > limit.milliseconds);
+  const slow = timed.filter(
+    ({ p99, samples }) => samples < MIN_SYNC_WRITE_SAMPLES || (p99 ?? Infinity) > limit.milliseconds,
+  );
   if (slow.length === 0) return pass(words);
   return fail(
     `${words}: more than ${limit}, so Nomad's servers would lose their leader under load`,
@@ -111,7 +113,7 @@ export function syncLatencyOutcome(
   );
 }
 
-export function volumesOutcome(node: ProbedNode, root: string, { files }: NodeFacts): Outcome {
+export function checkVolumesFolder(node: ProbedNode, root: string, { files }: NodeFacts): Outcome {
   const facts = files.get(root);
   if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent")

@@ -58,10 +58,10 @@ export function caFileOutcome(path: string, whose: string, { files, certificates
   const facts = files.get(path);
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent") return fail(`${path} does not exist`, mend);
-  return certificateOutcome(path, certificates.get(path) ?? [], mend);
+  return checkCertificateExpiry(path, certificates.get(path) ?? [], mend);
 }
 
-export function certificateOutcome(
+export function checkCertificateExpiry(
   path: string,
   certificates: readonly Pick<X509Certificate, "validTo">[],
   mend: string,

@@ -4,7 +4,7 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { NodeFacts } from "../probe/facts";
 import { requiredEndpoints, NONEXISTENT_DNS_NAME, type ProbedNode } from "../probe/plan";
 
-export function addressOutcome(node: ProbedNode, { addresses, tailscale }: NodeFacts): Outcome {
+export function checkNodeTailnetAddress(node: ProbedNode, { addresses, tailscale }: NodeFacts): Outcome {
   if (!addresses.includes(node.address)) {
     return addresses.length === 0
       ? inconclusive("the node's addresses could not be determined", `On ${node.name}: apt-get install -y iproute2`)
@@ -23,7 +23,7 @@ export function addressOutcome(node: ProbedNode, { addresses, tailscale }: NodeF
 }
 
 /** Checks tailnet key expiry as the node itself reports it, which needs no Tailscale API credentials. */
-export function keyExpiryOutcome(node: ProbedNode, { tailscale, marked }: NodeFacts): Outcome {
+export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }: NodeFacts): Outcome {
   if (!tailscale)
     return fail(
       "Tailscale is not installed",
@@ -106,7 +106,7 @@ const DNS_NOERROR = 0;
 const DNS_NXDOMAIN = 3;
 
 /** Checks that Consul's recursors respond. Once Consul is the node's resolver, all other names go through them. */
-export function recursorsOutcome(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): Outcome {
+export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): Outcome {
   if (!recursors)
     return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
   const wrong = [...recursors].flatMap(([address, bytes]) => {

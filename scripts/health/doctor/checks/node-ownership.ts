@@ -8,7 +8,7 @@ import { GRANT_SUDO_FIX } from "../check";
  * Fails if the node has a Nomad or Consul that the platform did not install.
  * @param kept the operator's agents that the environment uses or adopts
  */
-export function ownershipOutcome({ marked, foreign }: NodeFacts, kept: readonly string[] = []): Outcome {
+export function checkNoForeignAgents({ marked, foreign }: NodeFacts, kept: readonly string[] = []): Outcome {
   if (!foreign)
     return inconclusive(
       "processes and data directories could not be listed",

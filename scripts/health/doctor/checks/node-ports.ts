@@ -3,7 +3,7 @@ import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownershi
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import type { Listener, NodeFacts } from "../probe/facts";
+import type { ListeningSocket, NodeFacts } from "../probe/facts";
 import { parseEndpoint, type ProbedNode } from "../probe/plan";
 import { GRANT_SUDO_FIX } from "../check";
 
@@ -66,7 +66,7 @@ function publishedPorts({ ports }: Environment, node: ProbedNode): [service: str
  * Returns whether a listener conflicts with a required port. A stub resolver on 127.0.0.53 does not; a wildcard
  * listener does.
  */
-function conflictsWithListener(use: RequiredPort, listener: Listener): boolean {
+function conflictsWithListener(use: RequiredPort, listener: ListeningSocket): boolean {
   return (
     listener.protocol === use.protocol &&
     listener.port === use.port &&
@@ -74,7 +74,7 @@ function conflictsWithListener(use: RequiredPort, listener: Listener): boolean {
   );
 }
 
-export function portsOutcome(
+export function checkRequiredPortsFree(
   env: Environment,
   node: ProbedNode,
   { listeners, root, marked, foreign }: NodeFacts,
@@ -89,7 +89,7 @@ export function portsOutcome(
     ...(env.nomad.adopt ? NOMAD_PROGRAMS : []),
   ];
   const own: string[] = [];
-  const taken: { readonly use: RequiredPort; readonly listener: Listener }[] = [];
+  const taken: { readonly use: RequiredPort; readonly listener: ListeningSocket }[] = [];
   for (const use of uses) {
     for (const listener of listeners.filter((l) => conflictsWithListener(use, l))) {
       const program = listener.program ?? "";

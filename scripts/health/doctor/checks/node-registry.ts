@@ -5,7 +5,7 @@
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import { DOCKER_HUB_AUTH_KEY, registryFromAuthKey } from "../../../systems/docker-config";
-import { DOCKER_HUB, registryName } from "../../../systems/registry";
+import { DOCKER_HUB, canonicalRegistryName } from "../../../systems/registry";
 import { GRANT_SUDO_FIX } from "../check";
 import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
@@ -30,7 +30,7 @@ export function registryCredentialsOutcome(
   if (credentials.delivery === "credential-helper") return helperOutcome(credentials.helper);
 
   const { path } = credentials;
-  const isHub = registryName(host) === DOCKER_HUB;
+  const isHub = canonicalRegistryName(host) === DOCKER_HUB;
   const key = isHub ? DOCKER_HUB_AUTH_KEY : host;
   const content = `{"auths":{"${key}":{"auth":"<base64 of user:password>"}}}`;
   const fix = `On ${node.name}, write ${path} with mode 0600: ${content}`;

@@ -2,7 +2,7 @@
 import { BlockList, isIP } from "node:net";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { clockOutcome } from "../clock";
+import { checkClockOffset } from "../clock";
 import type { NodeFacts } from "../probe/facts";
 import { HOST_KEY_FILES, type ProbedNode } from "../probe/plan";
 import { MIN_DOCKER_VERSION, MAX_NODE_CLOCK_SKEW } from "../thresholds";
@@ -53,7 +53,7 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
  * Checks that the node matches the platform of the pinned Nomad and Consul archives, and has the tools that a deploy
  * uses.
  */
-export function platformOutcome(
+export function checkNodePlatformAndTools(
   { versions }: Pick<Environment, "versions">,
   { system, architecture, missingTools }: NodeFacts,
 ): Outcome {
@@ -155,7 +155,7 @@ function cidrContainsRegistry(range: string, registry: string): boolean {
 
 export function nodeClockOutcome(node: ProbedNode, { clock, synchronized }: NodeFacts): Outcome {
   const mend = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); first check that this machine's clock is right`;
-  const outcome = clockOutcome(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", mend);
+  const outcome = checkClockOffset(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", mend);
   if (outcome.verdict !== "pass" || synchronized !== false) return outcome;
   return fail(
     `${outcome.detail}, but no time service synchronizes it: it will drift`,

@@ -6,21 +6,28 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { DoctorContext } from "../context";
 import type { ConsulAgent } from "../existing-consul/agent";
 import type { NodeFacts } from "../probe/facts";
-import { UnreadableFacts } from "../probe/lines";
-import { consulUsesTls, needsConsulFiles, probedNodes, probePlan, volumesRoot, type ProbedNode } from "../probe/plan";
+import { IncompleteProbeOutput } from "../probe/lines";
+import {
+  consulUsesTls,
+  needsConsulFiles,
+  listNodesToProbe,
+  buildProbePlan,
+  volumesRoot,
+  type ProbedNode,
+} from "../probe/plan";
 import { consulDnsOutcome, consulSettingsOutcome, consulTokensOutcome } from "./node-consul";
-import { diskSpaceOutcome, syncLatencyOutcome, volumesOutcome } from "./node-disk";
+import { diskSpaceOutcome, syncLatencyOutcome, checkVolumesFolder } from "./node-disk";
 import { agentCertificateOutcome, caFileOutcome, gossipKeyOutcome } from "./node-files";
 import { firewallOutcome } from "./node-firewall";
 import {
-  addressOutcome,
-  keyExpiryOutcome,
+  checkNodeTailnetAddress,
+  checkTailscaleKeyExpiry,
   publicAddressOutcome,
   connectivityOutcome,
-  recursorsOutcome,
+  checkDnsRecursors,
 } from "./node-network";
-import { ownershipOutcome } from "./node-ownership";
-import { legacyPortConflictOutcome, portsOutcome } from "./node-ports";
+import { checkNoForeignAgents } from "./node-ownership";
+import { legacyPortConflictOutcome, checkRequiredPortsFree } from "./node-ports";
 import { registryCredentialsOutcome } from "./node-registry";
 import {
   nodeClockOutcome,
@@ -28,12 +35,12 @@ import {
   hostKeyOutcome,
   hostKeyType,
   loginOutcome,
-  platformOutcome,
+  checkNodePlatformAndTools,
   agentVersionsOutcome,
 } from "./node-system";
 
 export function nodeChecks(env: Environment): Check[] {
-  return probedNodes(env).flatMap((node) => checksForNode(env, node));
+  return listNodesToProbe(env).flatMap((node) => checksForNode(env, node));
 }
 
 type FactsEvaluator = (facts: NodeFacts, context: DoctorContext) => Outcome | Promise<Outcome>;
@@ -59,7 +66,7 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
   const existingConsul = hasExistingConsul(env, node.name);
   const consulFiles = needsConsulFiles(env, node);
   const app = node.role === "app";
-  const { resolvedName } = probePlan(env, node);
+  const { resolvedName } = buildProbePlan(env, node);
   const legacy = legacyPortConflictOutcome(env, node);
   const vaultCaFile = env.vault?.caFile;
   const volumes = volumesRoot(env, node);
@@ -73,7 +80,7 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
     },
     check("login", "login", (facts) => loginOutcome(node, facts)),
     check("host-key", "the host key that Terraform compares", (facts) => hostKeyOutcome(node, facts)),
-    check("platform", "platform and tools", (facts) => platformOutcome(env, facts)),
+    check("platform", "platform and tools", (facts) => checkNodePlatformAndTools(env, facts)),
     check("programs", "versions of Nomad and Consul", (facts) =>
       agentVersionsOutcome(env, facts, existingConsul ? ["nomad"] : ["nomad", "consul"]),
     ),
@@ -85,12 +92,12 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
         ]
       : []),
     check("ownership", "no foreign Nomad or Consul", (facts) =>
-      ownershipOutcome(facts, [
+      checkNoForeignAgents(facts, [
         ...(existingConsul ? ["existing Consul agent"] : []),
         ...(env.nomad.adopt ? ["the Nomad to adopt"] : []),
       ]),
     ),
-    check("ports", "free ports", (facts) => portsOutcome(env, node, facts)),
+    check("ports", "free ports", (facts) => checkRequiredPortsFree(env, node, facts)),
     ...(legacy
       ? [
           {
@@ -105,15 +112,15 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
     check("clock", "clock", (facts) => nodeClockOutcome(node, facts)),
     check("disk", "disk space", (facts) => diskSpaceOutcome(env, node, facts)),
     check("fsync", "synchronous writes", (facts) => syncLatencyOutcome(node, facts, env.nomad.maxSyncLatency)),
-    check("address", "tailnet address", (facts) => addressOutcome(node, facts)),
+    check("address", "tailnet address", (facts) => checkNodeTailnetAddress(node, facts)),
     ...(env.tailnet.enabled
       ? [
-          check("key-expiry", "tailnet key", (facts) => keyExpiryOutcome(node, facts)),
+          check("key-expiry", "tailnet key", (facts) => checkTailscaleKeyExpiry(node, facts)),
           check("firewall", "host firewall", (facts) => firewallOutcome(env, node, facts)),
         ]
       : []),
     check("reach", "outbound connections", (facts) => connectivityOutcome(env, node, facts)),
-    check("recursors", "resolvers", (facts) => recursorsOutcome(node, facts, resolvedName)),
+    check("recursors", "resolvers", (facts) => checkDnsRecursors(node, facts, resolvedName)),
     ...(app && egress
       ? [check("public-address", "public address", (facts) => publicAddressOutcome(egress, node, facts))]
       : []),
@@ -136,7 +143,7 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
       ? [check("registry-credentials", "registry credentials", (facts) => registryCredentialsOutcome(env, node, facts))]
       : []),
     ...(volumes !== undefined
-      ? [check("volumes", "volumes folder", (facts) => volumesOutcome(node, volumes, facts))]
+      ? [check("volumes", "volumes folder", (facts) => checkVolumesFolder(node, volumes, facts))]
       : []),
   ];
 }
@@ -153,7 +160,7 @@ async function evaluateNodeFacts(node: ProbedNode, context: DoctorContext, judge
   try {
     return await judge(await context.facts(node), context);
   } catch (error) {
-    if (error instanceof SshFailure || error instanceof UnreadableFacts)
+    if (error instanceof SshFailure || error instanceof IncompleteProbeOutput)
       return inconclusive("not checked: SSH login failed", `Restore SSH access to ${node.name} first (see above)`);
     throw error;
   }
@@ -169,7 +176,7 @@ export async function sshOutcome(node: ProbedNode, context: Pick<DoctorContext, 
           `Let ${node.user}'s shell startup files print only at a terminal. This must print nothing: ssh -p ${node.port} ${node.user}@${node.host} true`,
         );
   } catch (error) {
-    if (error instanceof UnreadableFacts)
+    if (error instanceof IncompleteProbeOutput)
       return inconclusive(
         error.message,
         `ssh ${node.user}@${node.host} -p ${node.port} sh -c true, and check that it prints nothing and exits immediately`,

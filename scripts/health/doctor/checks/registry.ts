@@ -78,10 +78,10 @@ async function checkPullAccess({ env, registry, hasRegistryLogin }: DoctorContex
   const verdicts = await Promise.all(
     repositories.map(async (repository) => ({ repository, verdict: await registry.checkPullAccess(repository) })),
   );
-  return pullOutcome(host, delivery.delivery === "none", verdicts);
+  return checkImagePullAccess(host, delivery.delivery === "none", verdicts);
 }
 
-export function pullOutcome(
+export function checkImagePullAccess(
   host: string,
   open: boolean,
   verdicts: readonly { readonly repository: string; readonly verdict: PullAccess }[],

@@ -12,7 +12,7 @@ import type { TailnetDevice, TailscaleClient } from "../../../systems/tailscale"
 const CREATE_OAUTH_CLIENT_FIX = "In the admin console (Settings, Trust credentials), create an OAuth client";
 const API_KEY_PASS_DETAIL = "an API key needs no scopes or tags";
 
-export async function scopesOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+export async function checkOAuthScopes(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
   const granted = await tailscale.scopes();
   if (!granted) return checkApiKey(tailscale);
   const needed = requiredScopes(env);
@@ -26,7 +26,7 @@ export async function scopesOutcome(env: TailnetEnvironment, tailscale: Tailscal
  * Checks that the Tailscale OAuth client can tag the nodes. A client may assign only its own tags, and tags that list
  * one of them as an owner.
  */
-export async function clientTagOutcome(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+export async function checkOAuthClientCanTag(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
   const granted = await tailscale.scopes();
   if (!granted) return checkApiKey(tailscale);
   const { oauthClientTag: tag } = env.tailnet;

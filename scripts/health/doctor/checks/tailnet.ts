@@ -9,9 +9,15 @@ import type { Check, CheckScope } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
-import { probedNodes } from "../probe/plan";
-import { expectedDevices, deviceOutcome, deviceKeyExpiryOutcome, tagOutcome, type ExpectedDevice } from "./devices";
-import { clientTagOutcome, hasAllowAllRule, sshLockoutOutcome, scopesOutcome } from "./tailnet-access";
+import { listNodesToProbe } from "../probe/plan";
+import {
+  expectedDevices,
+  checkDeviceAddresses,
+  deviceKeyExpiryOutcome,
+  checkRequiredDeviceTags,
+  type ExpectedDevice,
+} from "./devices";
+import { checkOAuthClientCanTag, hasAllowAllRule, sshLockoutOutcome, checkOAuthScopes } from "./tailnet-access";
 
 const TAILSCALE_SERVICE = {
   public: true,
@@ -51,7 +57,7 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
     ...expectedDevices(env).flatMap((expected) => {
       const { id, title, tags, personal } = expected;
       return [
-        deviceCheck(`${id}.device`, `${title} joined`, (devices) => deviceOutcome(expected, devices)),
+        deviceCheck(`${id}.device`, `${title} joined`, (devices) => checkDeviceAddresses(expected, devices)),
         deviceCheck(`${id}.key`, `${title} key expiry`, (devices) => deviceKeyExpiryOutcome(expected, devices)),
         ...(tags.length > 0 || personal
           ? [check(`${id}.tag`, `${title} tags`, (tailscale, context) => checkDeviceTags(expected, tailscale, context))]
@@ -59,12 +65,12 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
       ];
     }),
     ...(env.vultr.enabled
-      ? [deviceCheck("witness", "name of the witness", (devices) => witnessOutcome(env.witness.name, devices))]
+      ? [deviceCheck("witness", "name of the witness", (devices) => checkWitnessKeyExpiry(env.witness.name, devices))]
       : []),
     ...(forDeploy
       ? [
-          check("scopes", "scopes of the credentials", (tailscale) => scopesOutcome(env, tailscale)),
-          check("client-tag", "tag of the OAuth client", (tailscale) => clientTagOutcome(env, tailscale)),
+          check("scopes", "scopes of the credentials", (tailscale) => checkOAuthScopes(env, tailscale)),
+          check("client-tag", "tag of the OAuth client", (tailscale) => checkOAuthClientCanTag(env, tailscale)),
           check("ssh", "SSH after tagging", (tailscale, context) => checkSshAfterTagging(env, tailscale, context)),
         ]
       : []),
@@ -103,12 +109,12 @@ async function checkDeviceTags(
   context: DoctorContext,
 ): Promise<Outcome> {
   const devices = await context.devices(tailscale);
-  const outcome = tagOutcome(expected, devices, () => true);
+  const outcome = checkRequiredDeviceTags(expected, devices, () => true);
   // The legacy host's tag may not be defined until foundation deploys its tailnet policy. Only the data move needs that
   // tag.
   if (outcome.verdict === "pass" || expected.id !== "legacy") return outcome;
   const live = JSON.stringify(await tailscale.policy());
-  return tagOutcome(expected, devices, (tag) => live.includes(`"${tag}":`));
+  return checkRequiredDeviceTags(expected, devices, (tag) => live.includes(`"${tag}":`));
 }
 
 async function checkSshAfterTagging(
@@ -116,7 +122,7 @@ async function checkSshAfterTagging(
   tailscale: TailscaleClient,
   context: DoctorContext,
 ): Promise<Outcome> {
-  const nodes = probedNodes(env).filter(({ port }) => port === CLUSTER_PORTS.ssh);
+  const nodes = listNodesToProbe(env).filter(({ port }) => port === CLUSTER_PORTS.ssh);
   const facts = await Promise.all(nodes.map((node) => context.facts(node))).catch(() => undefined);
   if (!facts) return inconclusive("not checked: SSH login to a node failed", "Restore SSH access to every node first");
   const serving = nodes.filter((_, i) => facts[i].tailscale?.ssh).map(({ name }) => name);
@@ -127,7 +133,7 @@ async function checkSshAfterTagging(
  * Checks the key expiry of any witness devices. There may be several, because each machine that foundation creates has
  * a unique name, and the tailnet keeps removed machines.
  */
-export function witnessOutcome(name: string, devices: readonly TailnetDevice[]): Outcome {
+export function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]): Outcome {
   const found = devices.filter(
     ({ hostname }) => hostname === name || (hostname.startsWith(`${name}-`) && /-\d{14}$/.test(hostname)),
   );

@@ -3,10 +3,10 @@ import { JOBS } from "../../../../contracts/services";
 import { vaultRole } from "../../../../contracts/identity";
 import type { Environment } from "../../../../environments/schema";
 import { vaultCurlHint, type VaultHealth, type VaultMount } from "../../../systems/vault";
-import { authMethodConflict, kvMountConflict } from "../../../systems/vault-ownership";
+import { findAuthMethodConflict, findKvMountConflict } from "../../../systems/vault-ownership";
 import type { Check } from "../check";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { clockOutcome } from "../clock";
+import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
 import { checkService, type CheckedService } from "../../../systems/service-check";
 import { MIN_TOKEN_LIFETIME, MIN_VAULT_VERSION, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
@@ -57,20 +57,20 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
       check(
         `${server}.unsealed`,
         `${server} unsealed`,
-        async ({ vault }) => sealOutcome(vaultServerUrl(settings, server), await vault(server).health()),
+        async ({ vault }) => checkVaultUnsealed(vaultServerUrl(settings, server), await vault(server).health()),
         ofServer(server),
       ),
       check(
         `${server}.version`,
         `${server} version`,
-        async ({ vault }) => versionOutcome(server, await vault(server).health()),
+        async ({ vault }) => checkVaultVersion(server, await vault(server).health()),
         ofServer(server),
       ),
       check(
         `${server}.clock`,
         `${server} clock`,
         async ({ vault }) =>
-          clockOutcome(
+          checkClockOffset(
             (await vault(server).health()).clock,
             MAX_SERVER_CLOCK_SKEW,
             "identities that Nomad signs would be refused",
@@ -88,7 +88,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
     check(
       "mount",
       `secrets mount ${kvMount}`,
-      async ({ vault }) => mountOutcome(settings, await vault().mounts()),
+      async ({ vault }) => checkVaultSecretsMount(settings, await vault().mounts()),
       withToken,
     ),
     check(
@@ -130,7 +130,7 @@ function vaultServerUrl(vault: Vault, server?: string): string {
   return address.origin;
 }
 
-export function sealOutcome(
+export function checkVaultUnsealed(
   address: string,
   { initialized, sealed, standby, isolationReason: apart }: VaultHealth,
 ): Outcome {
@@ -156,7 +156,7 @@ export function sealOutcome(
  * Checks the minimum Vault version. OpenBao always passes: its versions start at 2, and support everything in Vault
  * 1.14.
  */
-export function versionOutcome(server: string, { version }: VaultHealth): Outcome {
+export function checkVaultVersion(server: string, { version }: VaultHealth): Outcome {
   return compareVersions(version, MIN_VAULT_VERSION) < 0
     ? fail(
         `${version} is older than ${MIN_VAULT_VERSION}, the first version that accepts Nomad's workload identities`,
@@ -209,16 +209,16 @@ async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorCon
 
 const listingDeniedOutcome = (what: string): Outcome => inconclusive(`the token may not list ${what}`, SET_TOKEN_FIX);
 
-export function mountOutcome(vault: Vault, mounts: ReadonlyMap<string, VaultMount> | undefined): Outcome {
+export function checkVaultSecretsMount(vault: Vault, mounts: ReadonlyMap<string, VaultMount> | undefined): Outcome {
   if (!mounts) return listingDeniedOutcome("mounts");
-  const conflict = kvMountConflict(vault, mounts);
+  const conflict = findKvMountConflict(vault, mounts);
   if (conflict) return fail(conflict.problem, conflict.fix);
   return pass(mounts.has(vault.kvMount) ? "exists, KV version 2" : "free: foundation creates it");
 }
 
 export function authMethodOutcome(vault: Vault, methods: ReadonlyMap<string, VaultMount> | undefined): Outcome {
   if (!methods) return listingDeniedOutcome("auth methods");
-  const conflict = authMethodConflict(vault, methods);
+  const conflict = findAuthMethodConflict(vault, methods);
   if (conflict) return fail(conflict.problem, conflict.fix);
   return pass(methods.has(vault.authPath) ? "exists, of type jwt" : "free: foundation creates it");
 }

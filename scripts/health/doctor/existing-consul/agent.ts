@@ -4,8 +4,8 @@ import { loadShellScript } from "../../../../constructs/shell-script";
 import { CLUSTER_PORTS as P, PLATFORM_SERVICES } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
 import { parseJson } from "../../../command/json";
-import type { Listener } from "../probe/facts";
-import { FactLines } from "../probe/lines";
+import type { ListeningSocket } from "../probe/facts";
+import { ParsedProbeOutput } from "../probe/lines";
 import type { ProbedNode } from "../probe/plan";
 import { PROBE_BEGIN_MARKER, encodeDnsQuery, PROBE_END_MARKER } from "../probe/script";
 
@@ -53,7 +53,7 @@ export interface AgentProcess {
   readonly mayGainCapability: boolean;
 }
 
-export interface ReadableAgent {
+export interface InspectedConsulAgent {
   readonly state: "readable";
   readonly config: AgentConfig;
   readonly process: AgentProcess;
@@ -63,15 +63,15 @@ export interface ReadableAgent {
   readonly dnsAnswers: ReadonlyMap<string, readonly number[]>;
 }
 
-export type ConsulAgent = ReadableAgent | { readonly state: "absent" | "no-api" | "denied" };
+export type ConsulAgent = InspectedConsulAgent | { readonly state: "absent" | "no-api" | "denied" };
 
 /** Runs a script as root on the node, and returns its output. */
-export type RunOnNode = (script: string) => Promise<string[]>;
+export type NodeScriptRunner = (script: string) => Promise<string[]>;
 
-export interface AgentQuery {
+export interface AgentInspectionOptions {
   readonly node: Pick<ProbedNode, "name" | "address">;
   readonly domain: string;
-  readonly listeners: readonly Listener[];
+  readonly listeners: readonly ListeningSocket[];
   readonly token: string | undefined;
 }
 
@@ -90,10 +90,10 @@ const NON_DNS_PORTS: readonly number[] = [P.consulSerfLan, P.consulSerfWan];
  * Reads the configuration, process details and token state of a node's Consul agent.
  * @throws SshFailure, IncompleteProbeOutput, or ZodError if the agent's settings have an unknown format
  */
-export async function readConsulAgent(run: RunOnNode, query: AgentQuery): Promise<ConsulAgent> {
+export async function readConsulAgent(run: NodeScriptRunner, query: AgentInspectionOptions): Promise<ConsulAgent> {
   const listeners = query.listeners.filter(({ program }) => program === "consul");
   if (listeners.length === 0) return { state: "absent" };
-  const facts = new FactLines(await run(agentScript({ ...query, listeners })));
+  const facts = new ParsedProbeOutput(await run(agentScript({ ...query, listeners })));
   const status = facts.one("status");
   if (status === "403") return { state: "denied" };
   if (status !== "200") return { state: "no-api" };
@@ -121,7 +121,7 @@ function hasNetBindCapability(capabilities: string | undefined): boolean {
   return (Number.parseInt((capabilities ?? "0").slice(-4), 16) & (1 << 10)) !== 0;
 }
 
-function agentScript({ node, domain, listeners, token }: AgentQuery): string {
+function agentScript({ node, domain, listeners, token }: AgentInspectionOptions): string {
   const endpoints = (protocol: string, except: readonly number[]): string[] =>
     listeners
       .filter((listener) => listener.protocol === protocol && !except.includes(listener.port))

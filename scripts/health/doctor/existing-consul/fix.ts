@@ -5,8 +5,8 @@
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
 import { consulCurlHint } from "../../../systems/consul/client";
-import type { AgentProcess, ReadableAgent, TokenRole } from "./agent";
-import { formatHcl, type Settings } from "./settings";
+import type { AgentProcess, InspectedConsulAgent, TokenRole } from "./agent";
+import { formatHcl, type ConsulAgentSettings } from "./settings";
 
 const BIND_CAPABILITY = "CAP_NET_BIND_SERVICE";
 const LOCAL_API = `http://127.0.0.1:${CLUSTER_PORTS.consulHttp}`;
@@ -30,7 +30,10 @@ export function missingUnitSettings({ leavesOnStop, mayBindDnsPort, mayGainCapab
   ];
 }
 
-export function settingsCommands({ config, process }: ReadableAgent, settings: Settings): string[] {
+export function buildSettingsFixCommands(
+  { config, process }: InspectedConsulAgent,
+  settings: ConsulAgentSettings,
+): string[] {
   const flags = Object.keys(settings).flatMap((path) =>
     process.flags.includes(OVERRIDING_FLAGS[path]) ? [`-${OVERRIDING_FLAGS[path]}`] : [],
   );
@@ -93,7 +96,7 @@ function restartCommands(process: AgentProcess): string[] {
 }
 
 /** Returns commands that create and store the agent's tokens without printing their secrets. */
-export function tokenCommands(name: string, roles: readonly TokenRole[]): string[] {
+export function buildTokenSetupCommands(name: string, roles: readonly TokenRole[]): string[] {
   const policies = { agent: `-templated-policy builtin/node -var name:${name}`, dns: "-templated-policy builtin/dns" };
   return [
     `export CONSUL_HTTP_ADDR=${LOCAL_API}`,

@@ -2,11 +2,11 @@
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import type { ProbedNode } from "../probe/plan";
-import type { AgentConfig, ReadableAgent } from "./agent";
+import type { AgentConfig, InspectedConsulAgent } from "./agent";
 
 export type SettingValue = string | number | boolean | readonly string[];
 /** Consul settings by HCL path, such as `acl.enabled`. */
-export type Settings = Readonly<Record<string, SettingValue>>;
+export type ConsulAgentSettings = Readonly<Record<string, SettingValue>>;
 
 type Node = Pick<ProbedNode, "name" | "address" | "role">;
 
@@ -17,7 +17,11 @@ const WILDCARDS = ["0.0.0.0", "[::]"];
  */
 const TIMEOUTS_PER_ELECTION = 3;
 
-export function missingSettings(env: Environment, node: Node, { config, storedTokens }: ReadableAgent): Settings {
+export function missingSettings(
+  env: Environment,
+  node: Node,
+  { config, storedTokens }: InspectedConsulAgent,
+): ConsulAgentSettings {
   const { ACLDefaultPolicy, ACLDownPolicy } = config.ACLResolverSettings;
   const needsTokens = !deniesByDefault(config) || storedTokens.length < 2;
   const multiplier = maxRaftMultiplier(env);
@@ -97,7 +101,7 @@ function parseGoDurationSeconds(duration: string): number {
   return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * UNIT_SECONDS[unit], 0);
 }
 
-export function formatHcl(settings: Settings): string[] {
+export function formatHcl(settings: ConsulAgentSettings): string[] {
   const entries = Object.entries(settings).map(([path, value]) => {
     const [key, block] = path.split(".").reverse();
     return { block, line: `${key} = ${JSON.stringify(value)}` };

@@ -1,14 +1,14 @@
 /** Parses the filter table of `iptables-save`, where ufw keeps its rules too. */
 import {
-  connectionStates,
+  conntrackStatesOf,
   DOCKER_CHAINS,
   isInNetwork,
   matchesInterface,
-  negate,
+  negateMatcher,
   UNKNOWN_MATCH,
-  type Action,
+  type FirewallAction,
   type BaseChain,
-  type Match,
+  type PacketMatcher,
   type Rule,
 } from "./rules";
 
@@ -33,14 +33,14 @@ export function parseIptables(lines: readonly string[]): BaseChain[] {
 }
 
 function parseRule(words: readonly string[]): Rule {
-  const matches: Match[] = [];
+  const matches: PacketMatcher[] = [];
   for (const [i, word] of words.entries()) {
     const value = words[i + 1] ?? "";
     if (word === "-j") return { matches, action: parseTarget(value) };
     if (word === "-g") return { matches, action: { goto: value } };
     if (!word.startsWith("-") || IGNORED_OPTIONS.includes(word)) continue;
     const match = parseMatch(word, value);
-    matches.push(words[i - 1] === "!" ? negate(match) : match);
+    matches.push(words[i - 1] === "!" ? negateMatcher(match) : match);
   }
   return { matches, action: "continue" };
 }
@@ -49,7 +49,7 @@ function parseRule(words: readonly string[]): Rule {
  * Converts an iptables target to an action. A target that is not a chain, such as LOG or MARK, acts like an empty
  * chain.
  */
-function parseTarget(target: string): Action {
+function parseTarget(target: string): FirewallAction {
   if (target === "ACCEPT" || DOCKER_CHAINS.includes(target)) return "accept";
   if (target === "DROP" || target === "REJECT") return "drop";
   return target === "RETURN" ? "return" : { jump: target };
@@ -57,7 +57,7 @@ function parseTarget(target: string): Action {
 
 const IGNORED_OPTIONS = ["-m", "--comment", "--limit", "--limit-burst", "--set"];
 
-function parseMatch(option: string, value: string): Match {
+function parseMatch(option: string, value: string): PacketMatcher {
   const values = value.toLowerCase().split(",");
   switch (option) {
     case "-i":
@@ -80,7 +80,7 @@ function parseMatch(option: string, value: string): Match {
       return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNKNOWN_MATCH;
     case "--state":
     case "--ctstate":
-      return (packet) => connectionStates(packet).some((state) => values.includes(state));
+      return (packet) => conntrackStatesOf(packet).some((state) => values.includes(state));
     case "--dst-type":
       return ({ outInterface }) => values.includes(outInterface === undefined ? "local" : "unicast");
     default:

@@ -2,15 +2,15 @@
 import { z } from "zod";
 import { isRecord } from "../../../command/json";
 import {
-  connectionStates,
+  conntrackStatesOf,
   DOCKER_CHAINS,
   isInNetwork,
   matchesInterface,
-  negate,
+  negateMatcher,
   UNKNOWN_MATCH,
-  type Action,
+  type FirewallAction,
   type BaseChain,
-  type Match,
+  type PacketMatcher,
   type Packet,
   type Rule,
 } from "./rules";
@@ -75,7 +75,7 @@ const IGNORED_STATEMENTS = ["counter", "log", "mangle", "set", "flow"];
 
 /** Converts an nftables rule's statements to rules. A verdict map becomes one rule per entry. */
 function parseRule(statements: readonly Record<string, unknown>[], elements: SetElementResolver): Rule[] {
-  const matches: Match[] = [];
+  const matches: PacketMatcher[] = [];
   for (const statement of statements) {
     const { match, vmap, limit } = statement;
     const action = parseAction(statement);
@@ -87,14 +87,16 @@ function parseRule(statements: readonly Record<string, unknown>[], elements: Set
       }));
     if (isRecord(match)) {
       const equal = matchAnyOf(match.left, elements(match.right));
-      matches.push(match.op === "!=" ? negate(equal) : match.op === "==" || match.op === "in" ? equal : UNKNOWN_MATCH);
+      matches.push(
+        match.op === "!=" ? negateMatcher(equal) : match.op === "==" || match.op === "in" ? equal : UNKNOWN_MATCH,
+      );
     } else if (isRecord(limit)) matches.push(() => limit.inv !== true);
     else if (!IGNORED_STATEMENTS.some((name) => name in statement)) matches.push(UNKNOWN_MATCH);
   }
   return [];
 }
 
-function parseAction(statement: Record<string, unknown>): Action | undefined {
+function parseAction(statement: Record<string, unknown>): FirewallAction | undefined {
   const { jump, goto } = statement;
   if (isRecord(jump)) return DOCKER_CHAINS.includes(String(jump.target)) ? "accept" : { jump: String(jump.target) };
   if (isRecord(goto)) return { goto: String(goto.target) };
@@ -102,7 +104,7 @@ function parseAction(statement: Record<string, unknown>): Action | undefined {
   return (["accept", "drop", "return"] as const).find((verdict) => verdict in statement);
 }
 
-function matchAnyOf(selector: unknown, elements: readonly unknown[]): Match {
+function matchAnyOf(selector: unknown, elements: readonly unknown[]): PacketMatcher {
   return (packet) => {
     const values = selectPacketValues(selector, packet);
     return values?.some((value) => elements.some((element) => elementContains(element, value)));
@@ -116,7 +118,7 @@ function matchAnyOf(selector: unknown, elements: readonly unknown[]): Match {
 function selectPacketValues(selector: unknown, packet: Packet): readonly (string | number)[] | undefined {
   if (!isRecord(selector)) return undefined;
   const { meta, ct, payload } = selector;
-  if (isRecord(ct)) return ct.key === "state" || ct.key === "status" ? connectionStates(packet) : undefined;
+  if (isRecord(ct)) return ct.key === "state" || ct.key === "status" ? conntrackStatesOf(packet) : undefined;
   const { inInterface, outInterface = "", protocol, source, destination, port } = packet;
   const fields: Readonly<Record<string, string | number>> = {
     iif: inInterface,

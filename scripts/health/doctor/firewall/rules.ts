@@ -15,13 +15,13 @@ export interface Packet {
 }
 
 /** Tests a packet against one condition of a rule. Returns undefined if the result is unknown. */
-export type Match = (packet: Packet) => boolean | undefined;
-export type Verdict = "accept" | "drop" | "return" | "continue";
-export type Action = Verdict | { readonly jump: string } | { readonly goto: string };
+export type PacketMatcher = (packet: Packet) => boolean | undefined;
+export type PacketVerdict = "accept" | "drop" | "return" | "continue";
+export type FirewallAction = PacketVerdict | { readonly jump: string } | { readonly goto: string };
 
 export interface Rule {
-  readonly matches: readonly Match[];
-  readonly action: Action;
+  readonly matches: readonly PacketMatcher[];
+  readonly action: FirewallAction;
 }
 
 /** A base chain. A packet must pass every base chain of its hook: an accept in one does not skip the others. */
@@ -49,9 +49,9 @@ export function chainAcceptsPacket({ hook, policy, rules, chains }: BaseChain, p
  * Returns every verdict that the rules can give a packet. The recursion ends because the kernel rejects loops between
  * chains.
  */
-function possibleVerdicts(rules: readonly Rule[], chains: BaseChain["chains"], packet: Packet): Set<Verdict> {
-  const ends = new Set<Verdict>();
-  const enter = (chain: string): Verdict[] => [...possibleVerdicts(chains.get(chain) ?? [], chains, packet)];
+function possibleVerdicts(rules: readonly Rule[], chains: BaseChain["chains"], packet: Packet): Set<PacketVerdict> {
+  const ends = new Set<PacketVerdict>();
+  const enter = (chain: string): PacketVerdict[] => [...possibleVerdicts(chains.get(chain) ?? [], chains, packet)];
   for (const { matches, action } of rules) {
     const results = matches.map((match) => match(packet));
     if (results.includes(false)) continue;
@@ -67,9 +67,9 @@ function possibleVerdicts(rules: readonly Rule[], chains: BaseChain["chains"], p
   return ends.add("return");
 }
 
-export const UNKNOWN_MATCH: Match = () => undefined;
+export const UNKNOWN_MATCH: PacketMatcher = () => undefined;
 
-export function negate(match: Match): Match {
+export function negateMatcher(match: PacketMatcher): PacketMatcher {
   return (packet) => {
     const result = match(packet);
     return result === undefined ? undefined : !result;
@@ -95,7 +95,7 @@ export function matchesInterface(name: string, pattern: string): boolean {
   return /[+*]$/.test(pattern) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }
 
-export function connectionStates({ outInterface }: Packet): string[] {
+export function conntrackStatesOf({ outInterface }: Packet): string[] {
   return outInterface === undefined ? ["new"] : ["new", "dnat"];
 }
 

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { parseJson } from "../../../command/json";
-import type { FactLines } from "./lines";
+import type { ParsedProbeOutput } from "./lines";
 
 /** Shell functions that print the redacted Docker config, and test its credential helpers. */
 export const DOCKER_CONFIG_PROBE = loadShellScript("scripts/health/doctor/probe/docker-config.sh");
@@ -25,7 +25,7 @@ export type DockerConfig = z.output<typeof authsSchema> & z.output<typeof helper
 export type CredentialHelperState = "absent" | "fails" | "answers";
 
 /** Parses the redacted Docker config from the probe's output. Returns undefined if the file could not be read. */
-export function parseDockerConfig({ one }: FactLines): DockerConfig | "invalid" | undefined {
+export function parseDockerConfig({ one }: ParsedProbeOutput): DockerConfig | "invalid" | undefined {
   const redacted = one("docker_config");
   if (redacted === undefined) return undefined;
   const auths = authsSchema.safeParse(parseJson(redacted)).data;

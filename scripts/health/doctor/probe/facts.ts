@@ -4,7 +4,7 @@ import type { ClockOffset } from "../../../systems/http";
 import type { BaseChain } from "../firewall/rules";
 import type { DockerConfig, CredentialHelperState } from "./docker-config";
 
-export interface Listener {
+export interface ListeningSocket {
   readonly protocol: "tcp" | "udp";
   /** The listening address, or `*` for all IPv4 addresses. */
   readonly address: string;
@@ -84,7 +84,7 @@ export interface NodeFacts {
   /** Tailscale's state on the node; undefined if Tailscale is not installed. */
   readonly tailscale: TailscaleFacts | undefined;
   /** Listening sockets; undefined if they could not be listed. */
-  readonly listeners: readonly Listener[] | undefined;
+  readonly listeners: readonly ListeningSocket[] | undefined;
   /** Whether foundation has deployed to this node. */
   readonly marked: boolean;
   /**

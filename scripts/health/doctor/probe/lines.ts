@@ -2,21 +2,21 @@
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./script";
 
 /** Thrown when a probe script's output is incomplete. */
-export class UnreadableFacts extends Error {
+export class IncompleteProbeOutput extends Error {
   constructor(message: string) {
     super(message);
-    this.name = "UnreadableFacts";
+    this.name = "IncompleteProbeOutput";
   }
 }
 
-export class FactLines {
+export class ParsedProbeOutput {
   private readonly facts = new Map<string, string[]>();
 
   /** @throws IncompleteProbeOutput if the output lacks the begin or end marker */
   constructor(lines: readonly string[]) {
     const begin = lines.indexOf(PROBE_BEGIN_MARKER);
     const end = lines.lastIndexOf(PROBE_END_MARKER);
-    if (begin < 0 || end < begin) throw new UnreadableFacts("the probe script did not finish on the node");
+    if (begin < 0 || end < begin) throw new IncompleteProbeOutput("the probe script did not finish on the node");
     for (const line of lines.slice(begin + 1, end)) {
       const at = line.indexOf("=");
       if (at <= 0) continue;

@@ -11,17 +11,17 @@ import type {
   DiskFacts,
   DockerFacts,
   FileFacts,
-  Listener,
+  ListeningSocket,
   NodeFacts,
   ConnectionAttemptResult,
   TailscaleFacts,
 } from "./facts";
 import { parseDockerConfig, type CredentialHelperState } from "./docker-config";
-import { FactLines } from "./lines";
+import { ParsedProbeOutput } from "./lines";
 
 /** Parses the probe's output lines. @throws IncompleteProbeOutput if the script did not finish */
 export function parseFacts(lines: readonly string[], clock: ClockOffset | undefined): NodeFacts {
-  const facts = new FactLines(lines);
+  const facts = new ParsedProbeOutput(lines);
   const { all, one, parts } = facts;
   const seen = one("network") === "known";
 
@@ -80,7 +80,7 @@ export function parseFacts(lines: readonly string[], clock: ClockOffset | undefi
   };
 }
 
-function firewallFacts({ all, one }: FactLines): BaseChain[] | undefined {
+function firewallFacts({ all, one }: ParsedProbeOutput): BaseChain[] | undefined {
   const ruleset = one("nftables");
   const nftables = ruleset === undefined ? [] : parseNftables(parseJson(ruleset));
   if (one("firewall") !== "known" || !nftables) return undefined;
@@ -145,7 +145,7 @@ function tailscaleFacts(
 }
 
 /** Parses a line of `ss -lntup`: protocol, state, two queue sizes, local address, peer, users. */
-function parseListener(line: string): Listener[] {
+function parseListener(line: string): ListeningSocket[] {
   const match = /^(tcp|udp) \S+ \d+ \d+ (\S+):(\d+) \S+(?: users:\(\("([^"]+)"(?:,pid=(\d+))?)?/.exec(line);
   if (!match) return [];
   const [, protocol, address, port, program, pid] = match;
@@ -153,7 +153,7 @@ function parseListener(line: string): Listener[] {
   const all = ["*", "0.0.0.0", "::"].includes(address);
   return [
     {
-      protocol: protocol as Listener["protocol"],
+      protocol: protocol as ListeningSocket["protocol"],
       address: all ? "*" : address.replace(/%.*$/, ""),
       port: Number(port),
       program,

@@ -3,7 +3,7 @@ import { ownershipSettings } from "../../../../constructs/cluster/apply/ownershi
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type AppNode, type Environment } from "../../../../environments/schema";
-import { registryName } from "../../../systems/registry";
+import { canonicalRegistryName } from "../../../systems/registry";
 import type { SshTarget } from "../../../systems/ssh";
 
 /** An existing node that doctor can log in to over SSH. */
@@ -58,7 +58,7 @@ export interface ProbePlan {
 const ROLLOUT_TOOLS = ["curl", "unzip", "sha256sum", "cmp", "systemctl"] as const;
 
 /** Returns the app nodes, and the witness if it exists before the first deploy. */
-export function probedNodes(env: Environment): ProbedNode[] {
+export function listNodesToProbe(env: Environment): ProbedNode[] {
   const { witness } = env;
   return [
     ...env.nodes.map((node): ProbedNode => ({
@@ -159,7 +159,7 @@ function resolvedName({ versions, images }: Environment): string {
 /** Public host key files, in the order in which Terraform's SSH client (golang.org/x/crypto/ssh) prefers them. */
 export const HOST_KEY_FILES = ["ecdsa", "rsa", "ed25519"].map((type) => `/etc/ssh/ssh_host_${type}_key.pub`);
 
-export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
+export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
   const isApp = node.role === "app";
   const volumes = volumesRoot(env, node);
   const { registry } = env.images;
@@ -184,7 +184,7 @@ export function probePlan(env: Environment, node: ProbedNode): ProbePlan {
     ],
     certificates: [...authorities, nomadPaths(env).certificate],
     ...(consulFiles ? { gossipKeyFile: env.consul.gossipKeyFile } : {}),
-    registryHost: registryName(registry.host),
+    registryHost: canonicalRegistryName(registry.host),
     ...(registryFile ? { registryFile } : {}),
     ...(isApp && registry.credentials.delivery === "credential-helper"
       ? { credentialHelper: registry.credentials.helper }

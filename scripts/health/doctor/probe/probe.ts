@@ -4,7 +4,7 @@ import { runScript, type RunScriptOptions, type SshTarget } from "../../../syste
 import type { NodeFacts } from "./facts";
 import { parseFacts } from "./parse-facts";
 import type { ProbePlan } from "./plan";
-import { CLOCK_PROMPT, probeScript } from "./script";
+import { CLOCK_SAMPLE_PROMPT, buildProbeScript } from "./script";
 
 /**
  * Runs the probe script on a node, and returns its facts and clock offset.
@@ -18,16 +18,16 @@ export async function probeNode(
   let askedAt = 0;
   let best: ClockOffset | undefined;
   let startupOutput: string | undefined;
-  const lines = await runScript(node, probeScript(plan), {
+  const lines = await runScript(node, buildProbeScript(plan), {
     ...options,
     onStartupOutput: (text) => (startupOutput = text),
     onLine: (line, answer) => {
       const now = preciseNow();
-      if (line === CLOCK_PROMPT) {
+      if (line === CLOCK_SAMPLE_PROMPT) {
         askedAt = now;
         answer("");
       } else if (line.startsWith("clock=") && askedAt > 0) {
-        const sample = clockSample(line.slice("clock=".length), askedAt, now);
+        const sample = estimateNodeClockOffset(line.slice("clock=".length), askedAt, now);
         if (sample && (!best || sample.uncertainty < best.uncertainty)) best = sample;
         askedAt = 0;
       }
@@ -46,7 +46,7 @@ function preciseNow(): number {
  * half the round-trip time.
  * @param text epoch nanoseconds, or epoch seconds if the node's `date` lacks %N
  */
-export function clockSample(text: string, askedAt: number, answeredAt: number): ClockOffset | undefined {
+export function estimateNodeClockOffset(text: string, askedAt: number, answeredAt: number): ClockOffset | undefined {
   const match = /^(\d{10})(\d{9})?/.exec(text);
   if (!match) return undefined;
   const [, seconds, nanoseconds] = match;

@@ -8,14 +8,14 @@
 import { quoted } from "../../../../contracts/shell";
 import { FOREIGN_AGENTS } from "../../../../constructs/cluster/apply/ownership";
 import { PROGRAMS } from "../../../../constructs/cluster/paths";
-import { PROBE_BODY } from "./body";
+import { PROBE_SCRIPT_BODY } from "./body";
 import { DOCKER_CONFIG_PROBE } from "./docker-config";
 import type { Endpoint, ProbePlan } from "./plan";
 
 /** Number of round trips for reading the node's clock. The shortest one is used, as in NTP. */
 export const CLOCK_SAMPLES = 5;
 /** Number of synchronous writes to time: the fewest that yield a 99th percentile. */
-export const SYNC_SAMPLES = 100;
+export const SYNC_WRITE_SAMPLES = 100;
 /** Time limit for the write test. A disk that needs longer has already proven too slow. */
 const SYNC_LIMIT_SECONDS = 8;
 /** Timeout for a command that may hang. */
@@ -30,7 +30,7 @@ export const PROBE_END_MARKER = "@gvfx-probe-end";
 /**
  * The line that the script prints to start a clock round trip. It then reads a line and responds with its current time.
  */
-export const CLOCK_PROMPT = "@clock?";
+export const CLOCK_SAMPLE_PROMPT = "@clock?";
 
 function shellListFunction(name: string, lines: readonly string[]): string {
   return `${name}() {\n${lines.length === 0 ? "  :" : `  printf '%s\\n' ${lines.map(quoted).join(" ")}`}\n}`;
@@ -39,7 +39,7 @@ function shellListFunction(name: string, lines: readonly string[]): string {
 const formatEndpoint = ({ host, port }: Endpoint): string => `${host} ${port}`;
 
 /** Returns the complete probe script for one node. */
-export function probeScript(plan: ProbePlan): string {
+export function buildProbeScript(plan: ProbePlan): string {
   const settings: Readonly<Record<string, string>> = {
     ...plan.ownership,
     programs: PROGRAMS,
@@ -51,13 +51,13 @@ export function probeScript(plan: ProbePlan): string {
     address_by: plan.publicAddress?.by ? `--interface ${plan.publicAddress.by}` : "",
     docker_wanted: plan.docker ? "yes" : "",
     clock_samples: `${CLOCK_SAMPLES}`,
-    sync_samples: `${SYNC_SAMPLES}`,
+    sync_samples: `${SYNC_WRITE_SAMPLES}`,
     sync_limit: `${SYNC_LIMIT_SECONDS}`,
     limit: `${COMMAND_TIMEOUT_SECONDS}`,
     reach_limit: `${NETWORK_TIMEOUT_SECONDS}`,
     begin: PROBE_BEGIN_MARKER,
     end: PROBE_END_MARKER,
-    clock_question: CLOCK_PROMPT,
+    clock_question: CLOCK_SAMPLE_PROMPT,
   };
   return [
     ...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`),
@@ -71,7 +71,7 @@ export function probeScript(plan: ProbePlan): string {
     shellListFunction("address_urls", plan.publicAddress?.askedAt ?? []),
     FOREIGN_AGENTS,
     DOCKER_CONFIG_PROBE,
-    PROBE_BODY,
+    PROBE_SCRIPT_BODY,
   ].join("\n");
 }
 

@@ -3,11 +3,11 @@ import { STACK_IDS } from "../../../../contracts/stacks";
 import { fail, inconclusive } from "../../../command/outcome";
 import { pollUntil } from "../../../command/poll";
 import type { CutoverSettings } from "../settings";
-import { markUnchanged, type Step, type StepContext } from "../step";
+import { markOutcomeUnchanged, type Step, type StepContext } from "../step";
 import { FAILOVER_BUDGET_TEXT } from "../watch-progress";
 import type { CutoverWorld } from "../world";
-import { judgeHandover, judgeSingleWorker } from "./outcomes";
-import { checkWorkerAndData, runWatch } from "./watch";
+import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
+import { checkWorkerAndFreshData, watchPlatformHealth } from "./watch";
 
 type CutoverStep = Step<CutoverWorld>;
 type Context = StepContext<CutoverWorld>;
@@ -108,7 +108,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       otherwise: [commands.why, orRollBack],
       downtime: settings.handoverDowntime,
       perform: async ({ world, signal }) =>
-        judgeHandover(await world.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
+        judgeWorkerHandover(await world.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
     },
     {
       id: "one-writer",
@@ -131,7 +131,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       otherwise: [commands.rollBack],
       async perform(context) {
         await context.world.setSwitch("traffic", "nomad");
-        const outcome = await checkTrafficReaches(context, "nomad", settings);
+        const outcome = await checkTrafficReachesSide(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
               ...outcome,
@@ -175,7 +175,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         `If the guardian is outdated: \`${commands.deploy("cutover")}\``,
         commands.run,
       ],
-      perform: (context) => runWatch(context, settings),
+      perform: (context) => watchPlatformHealth(context, settings),
     },
     {
       id: "retire-legacy",
@@ -189,13 +189,13 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         // Recheck the traffic, the worker and its data before retiring legacy, because a run that was killed in this
         // step resumes without repeating the watch step.
         await context.world.recordWatch("none");
-        const serving = await checkTrafficReaches(context, "nomad", settings);
-        const ready = serving.verdict === "pass" ? await checkWorkerAndData(context, settings) : serving;
+        const serving = await checkTrafficReachesSide(context, "nomad", settings);
+        const ready = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
         if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
         await context.world.recordWatch("pass");
         await context.world.legacy.stop("frontend");
         await context.world.legacy.stop("api");
-        const outcome = await checkTrafficReaches(context, "nomad", settings);
+        const outcome = await checkTrafficReachesSide(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
               ...outcome,
@@ -249,18 +249,18 @@ async function checkDataMoved({ world }: Context, { commands }: CutoverSettings)
 async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSettings) {
   const before = await world.legacy.worker().catch((error: Error) => error);
   if (before instanceof Error)
-    return markUnchanged(
+    return markOutcomeUnchanged(
       inconclusive(`the legacy worker could not be checked: ${before.message}`, commands.seeLegacyWorker),
     );
   if (before.strangers.length > 0)
-    return markUnchanged(
+    return markOutcomeUnchanged(
       fail(
         `workers without a pid file are running from the legacy checkout: ${before.strangers.join("; ")}`,
         "identify them, and stop them manually",
       ),
     );
   if (before.running !== undefined && !before.ours)
-    return markUnchanged(
+    return markOutcomeUnchanged(
       fail(
         `the worker's pid file names ${before.running}, which is not the worker: nothing was stopped`,
         `check which worker runs: ${commands.seeLegacyWorker}; if none does, remove the pid file`,
@@ -294,7 +294,7 @@ const POLL_INTERVAL_MS = 500;
  * Sends requests through the gateways until `side` serves all of them, for at most `SWITCH_TIMEOUT_MS`. Any failed
  * request fails the check immediately.
  */
-export async function checkTrafficReaches(
+export async function checkTrafficReachesSide(
   { world, signal }: Context,
   side: "legacy" | "nomad",
   { trafficRequests, commands }: CutoverSettings,

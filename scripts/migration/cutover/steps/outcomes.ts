@@ -5,7 +5,7 @@ import type { CutoverSettings } from "../settings";
 import type { WorkerInventory } from "../world";
 
 /** Converts the result of a worker handover to a step outcome. */
-export function judgeHandover(result: HandoverResult, { commands }: CutoverSettings): Outcome {
+export function judgeWorkerHandover(result: HandoverResult, { commands }: CutoverSettings): Outcome {
   switch (result.outcome) {
     case "given":
       return {

@@ -6,10 +6,10 @@
 import { fail, pass, type Outcome } from "../../../command/outcome";
 import { UNDO_DATA_MOVE_STEP } from "../planner";
 import type { CutoverSettings } from "../settings";
-import { markUnchanged, type Step } from "../step";
+import { markOutcomeUnchanged, type Step } from "../step";
 import type { CutoverWorld } from "../world";
-import { checkTrafficReaches } from "./forward";
-import { judgeHandover, judgeSingleWorker } from "./outcomes";
+import { checkTrafficReachesSide } from "./forward";
+import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
 
 export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverWorld>[] {
   const { commands } = settings;
@@ -26,7 +26,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         // If legacy already owns the worker, keep that owner: clearing it would stop the only worker.
         if ((await world.switches()).owner === "legacy") {
           const stopped = await checkNomadStopped(world, settings);
-          return markUnchanged(stopped.verdict === "pass" ? pass("the owner is already legacy") : stopped);
+          return markOutcomeUnchanged(stopped.verdict === "pass" ? pass("the owner is already legacy") : stopped);
         }
         await claim?.beginDowntime("take-worker", settings.handoverDowntime);
         await world.lease.giveToNobody(signal);
@@ -50,7 +50,10 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         await world.legacy.start("worker");
         const { running, ours, underLease } = await world.legacy.worker();
         if (underLease)
-          return judgeHandover(await world.lease.give("legacy", { legacyWorkerStopped: false }, signal), settings);
+          return judgeWorkerHandover(
+            await world.lease.give("legacy", { legacyWorkerStopped: false }, signal),
+            settings,
+          );
         // This legacy worker does not use the lease, so check its process instead. The owner key keeps Nomad's worker
         // from acquiring the lease.
         return running !== undefined && ours
@@ -94,7 +97,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         await world.recordWatch("none");
         await world.setSwitch("traffic", "legacy");
         await world.setSwitch("sections", "closed");
-        return checkTrafficReaches(context, "legacy", settings);
+        return checkTrafficReachesSide(context, "legacy", settings);
       },
     },
     {
@@ -116,7 +119,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       look: [commands.lease, commands.seeLegacyWorker],
       otherwise: [commands.rollBack],
       async perform(context) {
-        const landed = await checkTrafficReaches(context, "legacy", settings);
+        const landed = await checkTrafficReachesSide(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;
         const { world } = context;
         // A legacy worker may not use the lease, so a free lease passes too. Only another holder is a failure.

@@ -6,7 +6,7 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import { computeGuardianStatus } from "../guardian";
 import type { CutoverSettings } from "../settings";
 import type { StepContext, StepOutcome } from "../step";
-import { FAILOVER_BUDGET_TEXT, FAILOVER_BUDGET, measureWatch, type WatchProgress } from "../watch-progress";
+import { FAILOVER_BUDGET_TEXT, FAILOVER_BUDGET, computeWatchProgress, type WatchProgress } from "../watch-progress";
 import type { CutoverWorld, GuardianStatus } from "../world";
 import { judgeSingleWorker } from "./outcomes";
 
@@ -16,7 +16,7 @@ type Context = StepContext<CutoverWorld>;
 const RECHECK_INTERVAL_MS = 10_000;
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
-export async function checkWorkerAndData({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
+export async function checkWorkerAndFreshData({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
   // Run the 15 s data check first, so that the worker check's result is still current at the end.
   const data = await world.freshData(signal);
   const worker = judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings);
@@ -24,7 +24,7 @@ export async function checkWorkerAndData({ world, signal }: Context, settings: C
   return data.verdict === "pass" ? pass("Nomad's worker runs and its data is fresh") : data;
 }
 
-export async function runWatch(context: Context, settings: CutoverSettings): Promise<StepOutcome> {
+export async function watchPlatformHealth(context: Context, settings: CutoverSettings): Promise<StepOutcome> {
   const { world, signal, fact, say } = context;
   const { commands, triggers, guardianSilentAfter: silentAfter } = settings;
   const since = fact("switch-traffic")?.switchedAt;
@@ -44,7 +44,7 @@ export async function runWatch(context: Context, settings: CutoverSettings): Pro
     if (wellSince === undefined) return unhealthyGuardianOutcome(guardian, settings);
     // Count healthy time only since the last failed rollback trigger or gap in the guardian's entries.
     const from = Math.max(Date.parse(since), Date.parse(wellSince));
-    const progress = measureWatch(entries, { from, to: now }, triggers);
+    const progress = computeWatchProgress(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
     const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
     if (stop) return stop;
@@ -52,7 +52,7 @@ export async function runWatch(context: Context, settings: CutoverSettings): Pro
     const left = settings.watch.milliseconds - progress.healthyMs;
     let waitingFor = progress.pending.map((text) => text.split(":")[0]).join(", ");
     if (left <= 0 && !waitingFor) {
-      const trading = await checkWorkerAndData(context, settings);
+      const trading = await checkWorkerAndFreshData(context, settings);
       if (trading.verdict === "pass")
         return {
           ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}`),

@@ -1,6 +1,6 @@
 /** Runs the checks of `gvfx smoke` and `gvfx sections` as cutover gates. */
 import type { Connection } from "../../../systems/connection";
-import { sectionsOptions, smokeOptions } from "../../../health/acceptance/options";
+import { resolveSectionCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
 import { combineCheckResults, runAcceptanceChecks } from "../../../health/acceptance/result";
 import { sectionChecks } from "../../../health/acceptance/sections";
 import { smokeChecks } from "../../../health/acceptance/smoke";
@@ -13,25 +13,25 @@ import type { CutoverWorld } from "../world";
  */
 export const FRESH_DATA_CHECK_IDS = ["fresh", "alive"];
 
-export function acceptanceGates(
+export function createAcceptanceGates(
   connection: Connection,
   { commands }: CutoverSettings,
 ): Pick<CutoverWorld, "smoke" | "freshData" | "sections"> {
   return {
     smoke: async (side, signal) =>
       combineCheckResults(
-        await runAcceptanceChecks(smokeChecks(await smokeOptions(connection, side, signal)), signal),
+        await runAcceptanceChecks(smokeChecks(await resolveSmokeOptions(connection, side, signal)), signal),
         `${commands.smoke}${side === "nomad" ? "" : ` --side ${side}`}`,
       ),
     async freshData(signal) {
-      const checks = smokeChecks(await smokeOptions(connection, "nomad", signal)).filter(({ id }) =>
+      const checks = smokeChecks(await resolveSmokeOptions(connection, "nomad", signal)).filter(({ id }) =>
         FRESH_DATA_CHECK_IDS.includes(id),
       );
       return combineCheckResults(await runAcceptanceChecks(checks, signal), commands.smoke);
     },
     sections: async (expected, signal) =>
       combineCheckResults(
-        await runAcceptanceChecks(sectionChecks(await sectionsOptions(connection, expected)), signal),
+        await runAcceptanceChecks(sectionChecks(await resolveSectionCheckOptions(connection, expected)), signal),
         `${commands.sections}${expected === "open" ? "" : ` --expect ${expected}`}`,
       ),
   };

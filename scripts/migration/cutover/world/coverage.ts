@@ -3,7 +3,7 @@ import { formatTruncatedList } from "../../../health/acceptance/result";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { CoverageReport } from "../../../data/backfill/report";
 
-export function coverageOutcome(
+export function judgeMarketDataCoverage(
   { verdict, cells, pairs }: CoverageReport,
   { coverage: again, backfill }: { readonly coverage: string; readonly backfill: string },
 ): Outcome {

@@ -7,10 +7,10 @@ import { findLastMove, type StoredMove } from "../../data-move/stored-moves";
 import { undoMove, type MoveRunOptions } from "../../data-move/procedure";
 import { isMoveHalfDone, replayJournal } from "../../data-move/state";
 import { parseMoveId } from "../../data-move/evidence-record";
-import { findMisdirectedWriters } from "../../data-move/steps/safety-checks";
+import { findWritersWithWrongConvexUrl } from "../../data-move/steps/safety-checks";
 import type { MoveEvidence } from "../../data-move/world";
 import type { SnapshotValidator } from "../../data-move/world/snapshot-validator";
-import { markUnchanged, type StepOutcome } from "../step";
+import { markOutcomeUnchanged, type StepOutcome } from "../step";
 
 /** File name of the snapshot that `gvfx data move` writes to each move's folder. */
 const SNAPSHOT_FILE = "legacy.zip";
@@ -62,14 +62,14 @@ export async function undoDataMove({
   const recordedMoveId = verdict === "pass" ? parseMoveId(record) : undefined;
   const last = recordedMoveId === undefined ? findLastMove(kept) : kept.find(({ id }) => id === recordedMoveId);
   if (recordedMoveId !== undefined && !last)
-    return markUnchanged(
+    return markOutcomeUnchanged(
       fail(
         `the data move ${recordedMoveId} ran on another machine: it is not in ${folder}`,
         "roll back on the machine that has the move's folder, or copy that folder here",
       ),
     );
   if (!last)
-    return markUnchanged(
+    return markOutcomeUnchanged(
       fail(
         `no data move was started on this machine (${folder}), so there is nothing to undo`,
         `roll back on the machine that has the move's folder; see: ${commands.status}`,
@@ -83,9 +83,9 @@ export async function undoDataMove({
   } catch (error) {
     if (!(error instanceof UserError)) throw error;
     const refused = fail(error.message, commands.undo);
-    return isMoveHalfDone(journal.entries()) ? refused : markUnchanged(refused);
+    return isMoveHalfDone(journal.entries()) ? refused : markOutcomeUnchanged(refused);
   }
-  const writerProblems = await findMisdirectedWriters(options);
+  const writerProblems = await findWritersWithWrongConvexUrl(options);
   if (writerProblems.length > 0) return fail(writerProblems.join("; "), commands.undo);
   return pass(
     isUndone

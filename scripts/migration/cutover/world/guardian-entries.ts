@@ -9,7 +9,7 @@ const entryNamePrefix = (time: Date): string => time.toISOString().replace(/[-:.
 /**
  * Reads the guardian's entries from `since` onwards, and the last earlier entry, which gives the state at that time.
  */
-export async function readGuardianEntries(variables: NomadVariables, since: Date): Promise<GuardianEntry[]> {
+export async function readGuardianLedgerEntries(variables: NomadVariables, since: Date): Promise<GuardianEntry[]> {
   const paths = await variables.list(GUARDIAN_LEDGER);
   const name = (path: string): string => path.slice(GUARDIAN_LEDGER.length + 1);
   const first = paths.findIndex((path) => name(path) >= entryNamePrefix(since));

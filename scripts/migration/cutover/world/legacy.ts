@@ -2,20 +2,20 @@
  * Controls the processes on the real legacy host: the worker and the API through their pid files, and the frontend
  * through the environment's commands.
  */
-import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
-import { createLegacyHostClient, type HostCommands } from "../../../systems/legacy/host";
-import { checkUrlScript, startProcessScript } from "../../../systems/legacy/scripts";
-import { checkoutRunner, type ScriptRunner } from "../../../systems/legacy/shell";
+import { LEASE_PROGRAM_NAME } from "../../../systems/legacy/connect";
+import { createLegacyHostClient, type LegacyProcessSettings } from "../../../systems/legacy/host";
+import { buildCheckUrlScript, buildStartProcessScript } from "../../../systems/legacy/scripts";
+import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
 import type { Variables } from "../../../systems/legacy/settings/compare";
 import type { HostProcess } from "../../../systems/legacy/types";
 import { readLegacySettings } from "../../legacy-settings";
-import type { LegacyProcesses, LegacyProcess } from "../world";
+import type { LegacyProcessControl, LegacyProcess } from "../world";
 
 /** Timeout for the frontend to start or stop responding. Starting takes a few seconds, and longer on a busy host. */
 const FRONTEND_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 1_000;
 
-export interface LegacyProcessOptions extends HostCommands {
+export interface LegacyProcessOptions extends LegacyProcessSettings {
   readonly startFrontend: string;
   readonly stopFrontend: string;
   /** The frontend's URL, as reached from the legacy host itself. */
@@ -24,20 +24,21 @@ export interface LegacyProcessOptions extends HostCommands {
   readonly wait: (ms: number) => Promise<void>;
 }
 
-export function createLegacyProcesses({
+export function createLegacyProcessControl({
   run,
   startFrontend,
   stopFrontend,
   frontendUrl,
   wait,
   ...commands
-}: LegacyProcessOptions): LegacyProcesses & {
+}: LegacyProcessOptions): LegacyProcessControl & {
   checkReadiness(): Promise<readonly string[]>;
   readSettings(envFiles: readonly string[]): Promise<Variables>;
 } {
   const host = createLegacyHostClient(commands, run);
-  const runInCheckout = checkoutRunner(run, commands.checkout);
-  const isFrontendUp = async (): Promise<boolean> => (await runInCheckout(checkUrlScript(frontendUrl))).includes("yes");
+  const runInCheckout = createCheckoutScriptRunner(run, commands.checkout);
+  const isFrontendUp = async (): Promise<boolean> =>
+    (await runInCheckout(buildCheckUrlScript(frontendUrl))).includes("yes");
   const waitForFrontend = async (wanted: boolean): Promise<boolean> => {
     for (let left = FRONTEND_TIMEOUT_MS / POLL_INTERVAL_MS; left > 0; left--) {
       if ((await isFrontendUp()) === wanted) return true;
@@ -50,7 +51,7 @@ export function createLegacyProcesses({
   const frontend = {
     async start(): Promise<void> {
       if (await isFrontendUp()) return;
-      await runInCheckout(startProcessScript(startFrontend));
+      await runInCheckout(buildStartProcessScript(startFrontend));
       if (!(await waitForFrontend(true)))
         throw new Error(
           `legacy's frontend was started ("${startFrontend}") but does not respond at ${frontendUrl} on its host after ${FRONTEND_TIMEOUT_MS / 1_000} s; check its log there`,
@@ -58,7 +59,7 @@ export function createLegacyProcesses({
     },
     async stop(): Promise<void> {
       if (!(await isFrontendUp())) return;
-      await runInCheckout(startProcessScript(stopFrontend));
+      await runInCheckout(buildStartProcessScript(stopFrontend));
       if (!(await waitForFrontend(false)))
         throw new Error(
           `legacy's frontend was stopped ("${stopFrontend}") but still responds at ${frontendUrl} on its host; check which process listens there`,
@@ -73,7 +74,7 @@ export function createLegacyProcesses({
       return {
         running: running && describeProcess(running),
         ours,
-        underLease: running?.args.includes(LEASE_PROGRAM) === true,
+        underLease: running?.args.includes(LEASE_PROGRAM_NAME) === true,
         strangers: strangers.map(describeProcess),
       };
     },

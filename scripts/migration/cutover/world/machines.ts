@@ -1,6 +1,6 @@
 /** Finds running workers on all machines that can host one. */
 import type { WorkerProcess, WorkerInventory } from "../world";
-import { parseWorkerList, workerListScript } from "./worker-list";
+import { parseWorkerList, buildListWorkersScript } from "./worker-list";
 
 export interface WorkerMachine {
   /** The machine's name, used in messages. */
@@ -23,7 +23,7 @@ export interface FindWorkersOptions {
  * the others.
  */
 export async function findWorkers({ machines, exchange }: FindWorkersOptions): Promise<WorkerInventory> {
-  const script = workerListScript(exchange);
+  const script = buildListWorkersScript(exchange);
   const results = await Promise.all(
     machines.map(async ({ name, run }): Promise<readonly WorkerProcess[] | string> => {
       try {

@@ -6,7 +6,7 @@ import type { CutoverWorld } from "../world";
 
 type StackPlanResults = Awaited<ReturnType<CutoverWorld["plans"]>>;
 
-export interface CheckPlansOptions {
+export interface StackChangeCheckOptions {
   /** Stack ids, in dependency order. */
   readonly stacks: readonly string[];
   /**
@@ -18,7 +18,11 @@ export interface CheckPlansOptions {
 }
 
 /** Plans every stack, continuing after a failure, so that all pending changes are reported together. */
-export async function checkPlans({ stacks, hasChanges, signal }: CheckPlansOptions): Promise<StackPlanResults> {
+export async function checkStacksForChanges({
+  stacks,
+  hasChanges,
+  signal,
+}: StackChangeCheckOptions): Promise<StackPlanResults> {
   const plans = new Map<string, "empty" | "changes" | { readonly problem: string }>();
   for (const stack of stacks) {
     signal.throwIfAborted();
@@ -49,10 +53,10 @@ function terraformErrorMessage(error: unknown): string {
  * Returns a function that plans a stack with Terraform, as a deploy would. It synthesizes once beforehand, so that the
  * plans reflect the current checkout.
  */
-export function createChangeDetector(
+export function createStackChangeDetector(
   name: string,
   terraform: Pick<Terraform, "hasChanges">,
-): CheckPlansOptions["hasChanges"] {
+): StackChangeCheckOptions["hasChanges"] {
   let synthesized: Promise<void> | undefined;
   return async (stack) => {
     await (synthesized ??= synthesizeInChild(name));

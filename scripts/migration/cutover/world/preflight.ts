@@ -7,7 +7,7 @@ import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome
 import type { CheckResult } from "../../../health/acceptance/result";
 import type { SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
-import type { LegacyProcesses, WorkerInventory } from "../world";
+import type { LegacyProcessControl, WorkerInventory } from "../world";
 import type { ClientNode } from "../../../systems/nomad/schemas";
 
 export interface PreflightOptions {
@@ -15,7 +15,7 @@ export interface PreflightOptions {
   /** Expected number of Nomad servers. */
   readonly servers: number;
   readonly appNodes: readonly string[];
-  readonly legacy: Pick<LegacyProcesses, "worker"> & { checkReadiness(): Promise<readonly string[]> };
+  readonly legacy: Pick<LegacyProcessControl, "worker"> & { checkReadiness(): Promise<readonly string[]> };
   /** Differences between legacy's settings and the platform's that the operator has not accepted. */
   readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
   readonly workers: () => Promise<WorkerInventory>;

@@ -3,11 +3,11 @@ import { Interrupted } from "../../../command/errors";
 import { assessLease, type LeaseCommandHints } from "../../../worker/assess";
 import { handOverWorker } from "../../../worker/handover";
 import { readLease } from "../../../worker/read-lease";
-import type { LeaseSources } from "../../../worker/sources";
+import type { LeaseStateApi } from "../../../worker/sources";
 import { revokeWorkerOwnership } from "../../../worker/revoke-ownership";
 import type { WorkerLease } from "../world";
 
-export function createWorkerLease(sources: LeaseSources, commands: LeaseCommandHints): WorkerLease {
+export function createWorkerLease(sources: LeaseStateApi, commands: LeaseCommandHints): WorkerLease {
   return {
     async holder() {
       const { holder } = assessLease(await readLease(sources), commands);

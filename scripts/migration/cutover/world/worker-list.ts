@@ -2,9 +2,9 @@
 import { isIP } from "node:net";
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { quoted } from "../../../../contracts/shell";
-import { LEASE_PROGRAM } from "../../../systems/legacy/connect";
-import { PROCESS_FUNCTIONS, isDescendant, parseParents } from "../../../systems/legacy/processes";
-import { WRITER_ENTRY_FILES } from "../../../systems/legacy/types";
+import { LEASE_PROGRAM_NAME } from "../../../systems/legacy/connect";
+import { PROCESS_SHELL_FUNCTIONS, isDescendant, parseParentPids } from "../../../systems/legacy/processes";
+import { DATABASE_WRITER_ENTRY_FILES } from "../../../systems/legacy/types";
 import type { WorkerProcess } from "../world";
 
 /**
@@ -13,14 +13,14 @@ import type { WorkerProcess } from "../world";
  * Either is "?" if it cannot be read.
  * @param exchange the exchange's host names or IPv4 addresses
  */
-export function workerListScript(exchange: readonly string[]): string {
+export function buildListWorkersScript(exchange: readonly string[]): string {
   const lookups = exchange.map((host) => `${isIP(host) ? "echo" : "addresses_of"} ${quoted(host)}`);
   const script = loadShellScript("scripts/migration/cutover/world/list-workers.sh", {
     PRINT_EXCHANGE_ADDRESSES: [...lookups, ":"].join("; "),
-    WORKER_PROGRAM: WRITER_ENTRY_FILES.worker,
-    LEASE_PROGRAM,
+    WORKER_PROGRAM: DATABASE_WRITER_ENTRY_FILES.worker,
+    LEASE_PROGRAM: LEASE_PROGRAM_NAME,
   });
-  return `${PROCESS_FUNCTIONS}\n${script.trimEnd()}`;
+  return `${PROCESS_SHELL_FUNCTIONS}\n${script.trimEnd()}`;
 }
 
 /**
@@ -30,7 +30,7 @@ export function workerListScript(exchange: readonly string[]): string {
  */
 export function parseWorkerList(lines: readonly string[], machine: string): WorkerProcess[] {
   const words = lines.map((line) => line.split(" "));
-  const parents = parseParents(words, machine);
+  const parents = parseParentPids(words, machine);
   const workers = words
     .filter(([kind]) => kind === "worker")
     .map(([, pid, allocation, sockets]) => ({ pid: Number(pid), allocation, sockets: Number(sockets) }));

@@ -1,10 +1,14 @@
 /** The steps that export the data, validate it, import it, and verify that the copy is identical. */
 import { rm } from "node:fs/promises";
 import type { SnapshotTable, TableDiff } from "../../../data/snapshot/types";
-import { refusalError, type Step, type StepContext } from "../step";
+import { createMoveRefusalError, type Step, type StepContext } from "../step";
 import type { TimescaleMover } from "../world";
-import { requireFrozen } from "./freeze";
-import { requireUnchangedSincePreflight, findTargetDatabaseUsers, requireHostReachesTarget } from "./safety-checks";
+import { requireNoWritesSinceFreeze } from "./freeze";
+import {
+  requireUnchangedSincePreflight,
+  findTargetDatabaseUsers,
+  requireHostReachesTargetConvex,
+} from "./safety-checks";
 
 /** Maximum number of problems listed in an error. The rest are only counted. */
 const MAX_LISTED_PROBLEMS = 10;
@@ -19,9 +23,11 @@ export const exportStep: Step<"export"> = {
     await world.source.exportTo(path);
     const { problems, ...report } = await world.snapshots.validate(path);
     if (problems.length > 0)
-      throw refusalError(truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
+      throw createMoveRefusalError(
+        truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
+      );
     if (!report.files)
-      throw refusalError([
+      throw createMoveRefusalError([
         `${path} holds no files (_storage), although it was exported with them: the model artefacts would be lost. Fix: check the Convex CLI's output above, and retry`,
       ]);
     const { counts } = fact("quiet");
@@ -30,7 +36,7 @@ export const exportStep: Step<"export"> = {
       (table) => !table.startsWith("_") && (counts[table] ?? 0) !== (exported.get(table) ?? 0),
     );
     if (different.length > 0)
-      throw refusalError(
+      throw createMoveRefusalError(
         truncateProblems(
           different.map(
             (table) =>
@@ -38,7 +44,7 @@ export const exportStep: Step<"export"> = {
           ),
         ),
       );
-    await requireFrozen(context);
+    await requireNoWritesSinceFreeze(context);
     return { file: path, bytes: report.bytes, sha256: report.sha256, tables: report.tables, files: report.files };
   },
 };
@@ -49,7 +55,7 @@ export const importStep: Step<"import"> = {
   phase: "freeze",
   undoAfterRestart: true,
   async run(context) {
-    await requireFrozen(context);
+    await requireNoWritesSinceFreeze(context);
     await requireUnchangedSincePreflight(context);
     await context.world.target.importFrom(context.fact("export").file);
     return {};
@@ -67,7 +73,7 @@ export const validateStep: Step<"validate"> = {
   phase: "freeze",
   async run(context) {
     const { world, fact, settings } = context;
-    await requireHostReachesTarget(context);
+    await requireHostReachesTargetConvex(context);
     const { file, tables } = fact("export");
     const counts = await world.target.counts();
     const problems = tables.flatMap(({ name, documents }) =>
@@ -82,7 +88,7 @@ export const validateStep: Step<"validate"> = {
     );
     problems.push(...surplus.map((name) => `${name}: ${counts.get(name)} rows, and the snapshot has no such table`));
     problems.push(...(await world.target.compare(file)));
-    if (problems.length > 0) throw refusalError(truncateProblems(problems));
+    if (problems.length > 0) throw createMoveRefusalError(truncateProblems(problems));
     return { tables: tables.length };
   },
 };
@@ -97,7 +103,7 @@ export const compareStep: Step<"compare"> = {
     await world.target.exportTo(secondExport);
     const diffs = await world.snapshots.diff(original, secondExport);
     if (diffs.length > 0)
-      throw refusalError(truncateProblems(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
+      throw createMoveRefusalError(truncateProblems(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
     await rm(secondExport, { force: true });
     return {
       tables: tables.length,
@@ -117,7 +123,7 @@ const formatTableDiff = ({ table, added, removed, changed, samples }: TableDiff,
  * Closes the ingestion runs that the freeze interrupted. This is the only intended change to the data, so it runs after
  * the comparison.
  */
-export const closeRunsStep: Step<"close-runs"> = {
+export const closeIngestionRunsStep: Step<"close-runs"> = {
   id: "close-runs",
   title: "Close ingestion runs that were left running",
   phase: "freeze",
@@ -143,9 +149,9 @@ export const copyTimescaleStep: Step<"timescale"> = {
     const step = progress.step("copy the database of TIMESCALE_URL");
     await timescale.copy();
     const { wrong: problems, tables, rows } = await compareDatabases(timescale);
-    if (problems.length > 0) throw refusalError(truncateProblems(problems));
+    if (problems.length > 0) throw createMoveRefusalError(truncateProblems(problems));
     if (tables === 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         "the database of TIMESCALE_URL has no tables although the app uses it, so nothing was copied. Fix: correct dataMove.timescale.schema, and resume the move",
       ]);
     step.done(`${tables} tables`);
@@ -161,7 +167,10 @@ export const copyTimescaleStep: Step<"timescale"> = {
     if (!maybe("preflight")?.timescale || left() || !timescale) return;
     const inUse = await findTargetDatabaseUsers(context, await timescale.targetUrl());
     if (inUse.length > 0)
-      throw refusalError(inUse, `The platform's database was not emptied. Then resume: ${settings.commands.undo}`);
+      throw createMoveRefusalError(
+        inUse,
+        `The platform's database was not emptied. Then resume: ${settings.commands.undo}`,
+      );
     await timescale.clear();
     // Restore the previous tables even if they were empty: the app creates its tables only at startup.
     const before = maybe("keep-target")?.database;
@@ -205,14 +214,14 @@ export async function requireUnchangedSinceExport(
   database = context.fact("preflight").timescale,
 ): Promise<void> {
   const { world, file, fact, settings } = context;
-  await requireFrozen(context);
+  await requireNoWritesSinceFreeze(context);
   const secondExport = file("legacy-again.zip");
   await world.source.exportTo(secondExport);
   const diffs = await world.snapshots.diff(fact("export").file, secondExport);
   const changed = diffs.map((diff) => formatTableDiff(diff, "since the export"));
   if (database) changed.push(...(await compareDatabases(world.timescale!)).wrong);
   if (changed.length > 0)
-    throw refusalError(
+    throw createMoveRefusalError(
       truncateProblems(changed),
       `Legacy's data was changed after it was copied, so the copy is out of date. ` +
         `Another client writes to it although worker and API are stopped. ` +
@@ -234,7 +243,7 @@ export function requireExportedRows(
   const exported = new Set(tables.filter(({ documents }) => documents > 0).map(({ name }) => name));
   const missing = [...counts].filter(([name, rows]) => rows > 0 && !name.startsWith("_") && !exported.has(name));
   if (missing.length > 0)
-    throw refusalError([
+    throw createMoveRefusalError([
       `${path} has no rows of ${missing.map(([name]) => name).join(", ")}, which would be lost when the platform's Convex is replaced. ` +
         `Fix: check that Convex's log, and repeat the command`,
     ]);

@@ -2,22 +2,26 @@
  * The steps that stop all writes, in an order that leaves no work half done: halt trading, settle open orders, stop the
  * worker, stop the API.
  */
-import { formatSwitchReason, parseSwitchReason } from "../../../../runtime/guardian/halt-record";
+import { formatKillSwitchReason, parseKillSwitchReason } from "../../../../runtime/guardian/halt-record";
 import { pollUntil } from "../../../command/poll";
-import { TRADING_STORE_VARIABLE, TIMESCALE_SWITCHES, readEffectiveEnvValues } from "../../../systems/legacy/variables";
+import {
+  TRADING_STORE_VARIABLE,
+  TIMESCALE_STORE_FLAGS,
+  readEffectiveEnvValues,
+} from "../../../systems/legacy/variables";
 import { UserError } from "../../../command/errors";
-import { refusalError, type Step, type StepContext } from "../step";
+import { createMoveRefusalError, type Step, type StepContext } from "../step";
 import {
   requireUnchangedSincePreflight,
-  findMisdirectedEnvFiles,
-  requireRunning,
-  startWriters,
+  findEnvFilesWithWrongConvexUrl,
+  requireLegacyWritersRunning,
+  startLegacyWriters,
   findEnabledTimescaleFlags,
-  findMisdirectedWriters,
+  findWritersWithWrongConvexUrl,
 } from "./safety-checks";
 import type { MoveWorld } from "../world";
-import { TradingImpossible, type KillSwitch } from "../../../systems/app/trading";
-import { WRITER_PROCESSES } from "../../../systems/legacy/types";
+import { TradingStoreUnavailable, type KillSwitch } from "../../../systems/app/trading";
+import { DATABASE_WRITER_PROCESSES } from "../../../systems/legacy/types";
 
 /** Poll interval for open orders. A market order settles within seconds. */
 const ORDER_POLL_INTERVAL_MS = 5_000;
@@ -49,14 +53,14 @@ export const recordKillSwitchStep: Step<"note-trading"> = {
       const [agents, killSwitch] = await Promise.all([api.agents(), api.killSwitch()]);
       return { agents, killSwitch, impossible: null };
     } catch (error) {
-      if (!(error instanceof TradingImpossible)) throw error;
-      if (!options.appCannotTrade) throw refusalError([describeUnreadableKillSwitch(error)]);
+      if (!(error instanceof TradingStoreUnavailable)) throw error;
+      if (!options.appCannotTrade) throw createMoveRefusalError([describeUnreadableKillSwitch(error)]);
       const [values, host] = await Promise.all([
-        readEffectiveEnvValues(world.host, settings, TIMESCALE_SWITCHES),
+        readEffectiveEnvValues(world.host, settings, TIMESCALE_STORE_FLAGS),
         world.host.inspect(),
       ]);
       if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === TRADING_STORE_VARIABLE))
-        throw refusalError([APP_CAN_TRADE_PROBLEM]);
+        throw createMoveRefusalError([APP_CAN_TRADE_PROBLEM]);
       say(`there is no kill switch to enable: ${error.message}`);
       return { agents: [], killSwitch: null, impossible: error.message };
     }
@@ -72,7 +76,7 @@ export const APP_CAN_TRADE_PROBLEM =
   `If the app should not trade, switch ${TRADING_STORE_VARIABLE} off and restart worker and API`;
 
 /** Returns the error message, with its fix, for a kill switch that cannot be read. */
-export function describeUnreadableKillSwitch({ message }: TradingImpossible): string {
+export function describeUnreadableKillSwitch({ message }: TradingStoreUnavailable): string {
   return (
     `the app's kill switch cannot be read (${message}), so trading cannot be halted. ` +
     `Fix: check backend-api.log on the legacy host, and repair the API's store. ` +
@@ -89,7 +93,7 @@ export const haltTradingStep: Step<"halt-trading"> = {
     if (!killSwitch) return {};
     const now = await api.killSwitch();
     // If `gvfx trading halt` enabled the switch, keep its reason throughout the move.
-    const reason = now.enabled && parseSwitchReason(now.reason) ? now.reason : moveHaltReason(move);
+    const reason = now.enabled && parseKillSwitchReason(now.reason) ? now.reason : moveHaltReason(move);
     for (const agent of agents) await api.setKillSwitch(agent, { enabled: true, reason });
     if (!(await api.killSwitch()).enabled)
       throw new Error(
@@ -125,7 +129,7 @@ export async function restoreKillSwitch({
   // switch that was enabled earlier for another reason is restored below.
   if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled && !emergency))) {
     for (const agent of noted.agents)
-      await world.api.setKillSwitch(agent, { enabled: true, reason: formatSwitchReason(halt) });
+      await world.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
     say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
     return;
   }
@@ -242,7 +246,9 @@ async function settleOrders({ world, settings, say, signal }: StepContext, next:
     most = Math.max(most, checked);
     if (checked === 0) return most;
     if (world.clock.now().getTime() >= until)
-      throw refusalError([await describeOpenOrders(world, checked, errors, settings.ordersWithin.toString(), next)]);
+      throw createMoveRefusalError([
+        await describeOpenOrders(world, checked, errors, settings.ordersWithin.toString(), next),
+      ]);
     say(
       `${checked} order${checked === 1 ? " is" : "s are"} not settled yet${errors > 0 ? ` (${errors} could not be queried at the exchange)` : ""}`,
     );
@@ -272,29 +278,30 @@ export const stopWritersStep: Step<"stop"> = {
     const { world, signal } = context;
     await requireUnchangedSincePreflight(context);
     // Stop the worker first: it sends no requests to the API, and the API does not wait for it.
-    for (const writer of WRITER_PROCESSES) await world.host.stop(writer);
-    await requireStopped(world, `although it was stopped: ${SUPERVISOR_RESTART_HINT}`);
+    for (const writer of DATABASE_WRITER_PROCESSES) await world.host.stop(writer);
+    await requireLegacyWritersStopped(world, `although it was stopped: ${SUPERVISOR_RESTART_HINT}`);
     await world.clock.wait(SUPERVISOR_RESTART_WAIT_MS, signal);
-    await requireStopped(world, `again: ${SUPERVISOR_RESTART_HINT}`);
+    await requireLegacyWritersStopped(world, `again: ${SUPERVISOR_RESTART_HINT}`);
     return {};
   },
   async undo(context) {
     const { world, optionalFact: maybe, say, signal, settings } = context;
     const running = maybe("preflight")?.running ?? [];
     // A later undo step empties the platform's Convex, so no env file may still point at it.
-    const files = await findMisdirectedEnvFiles(context);
-    if (files.length > 0) throw refusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
+    const files = await findEnvFilesWithWrongConvexUrl(context);
+    if (files.length > 0)
+      throw createMoveRefusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
     // Legacy's own Convex still has the ingestion runs that the freeze interrupted. Left open, they would block
     // ingestion for half an hour.
     if ((await world.host.inspect()).writers.worker.running === undefined)
       await world.source
         .closeRuns()
         .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
-    await startWriters(context, running);
+    await startLegacyWriters(context, running);
     if (running.includes("api")) await waitForHealthyApi(world, signal);
-    await requireRunning(world, running);
-    const writers = await findMisdirectedWriters(context);
-    if (writers.length > 0) throw refusalError(writers, `Then resume: ${settings.commands.undo}`);
+    await requireLegacyWritersRunning(world, running);
+    const writers = await findWritersWithWrongConvexUrl(context);
+    if (writers.length > 0) throw createMoveRefusalError(writers, `Then resume: ${settings.commands.undo}`);
   },
 };
 
@@ -302,21 +309,21 @@ export const stopWritersStep: Step<"stop"> = {
  * Throws unless the legacy worker and API are stopped, and nothing responds on the API's port.
  * @param when the text that follows "the legacy worker … runs" in the error message
  */
-export async function requireStopped({ host, api }: MoveWorld, when: string): Promise<void> {
+export async function requireLegacyWritersStopped({ host, api }: MoveWorld, when: string): Promise<void> {
   const { writers } = await host.inspect();
-  const alive = WRITER_PROCESSES.flatMap((writer) => {
+  const alive = DATABASE_WRITER_PROCESSES.flatMap((writer) => {
     const { running, strangers } = writers[writer];
     return [...(running ? [running] : []), ...strangers].map(
       ({ pid, args }) => `the legacy ${writer} (process ${pid}, "${args}") runs ${when}`,
     );
   });
-  if (alive.length > 0) throw refusalError(alive);
+  if (alive.length > 0) throw createMoveRefusalError(alive);
   const responds = await api.healthy().then(
     () => true,
     () => false,
   );
   if (responds)
-    throw refusalError([
+    throw createMoveRefusalError([
       `no process of the legacy API runs on its host, but its port still responds: another program serves it, and may write. Find out which program listens there`,
     ]);
 }
@@ -347,13 +354,13 @@ export const verifyNoWritesStep: Step<"quiet"> = {
     const after = await readWriteActivity(world);
     const changes = describeActivityChanges(before, after);
     if (changes.length > 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         `legacy's Convex changed within ${settings.quietFor} although worker and API are stopped (${changes.join(", ")}): ` +
           `another client writes, and the move would lose its rows. ` +
           `Find it (the tailnet's other machines, a cron job, Convex's own scheduled functions), stop it, and resume the move`,
       ]);
     if (Object.keys(after.counts).length === 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         "legacy's Convex reports no rows although it had some in the preflight, so the move would copy nothing. Fix: check its log and storage, and resume the move",
       ]);
     return after;
@@ -387,15 +394,15 @@ function describeActivityChanges(before: WriteActivity, after: WriteActivity): s
  * unchanged.
  * @throws UserError if the copy may be out of date
  */
-export async function requireFrozen({ world, fact, settings }: StepContext): Promise<void> {
+export async function requireNoWritesSinceFreeze({ world, fact, settings }: StepContext): Promise<void> {
   const startOverCommands = `${settings.commands.undo}; then ${settings.commands.move}`;
-  await requireStopped(
+  await requireLegacyWritersStopped(
     world,
     `during the freeze: what it writes is not in the copy. Find out what started it, and start over: ${startOverCommands}`,
   );
   const changes = describeActivityChanges(fact("quiet"), await readWriteActivity(world));
   if (changes.length > 0)
-    throw refusalError([
+    throw createMoveRefusalError([
       `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Start over: ${startOverCommands}`,
     ]);
 }

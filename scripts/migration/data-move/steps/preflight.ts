@@ -5,31 +5,31 @@ import {
   CONVEX_URL_VARIABLE,
   TRADING_STORE_VARIABLE,
   TIMESCALE_URL_VARIABLE,
-  TIMESCALE_SWITCHES,
+  TIMESCALE_STORE_FLAGS,
   readEffectiveEnvValues,
 } from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import { readLegacySettings } from "../../legacy-settings";
 import { hasAssignment } from "../env-file";
-import { estimateHalt, type DataSize, type HaltEstimate } from "../estimate";
+import { estimateTradingHalt, type DataSize, type TradingHaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-format";
 import type { EnvFile, MoveFacts } from "../facts";
-import { refusalError, type MoveSettings, type Step, type StepContext } from "../step";
+import { createMoveRefusalError, type MoveSettings, type Step, type StepContext } from "../step";
 import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./freeze";
 import {
-  requireHostReachesTarget,
+  requireHostReachesTargetConvex,
   isLegacyConvexUrl,
-  ownerProblems,
+  findNomadWriterProblems,
   findEnabledTimescaleFlags,
   type EnabledTimescaleFlag,
 } from "./safety-checks";
 import type { MoveWorld } from "../world";
-import { TradingImpossible } from "../../../systems/app/trading";
-import { findProcessCommand } from "../../../systems/legacy/processes";
+import { TradingStoreUnavailable } from "../../../systems/app/trading";
+import { buildProcessSearchCommand } from "../../../systems/legacy/processes";
 import {
-  WRITER_ENTRY_FILES,
-  WRITER_PROCESSES,
+  DATABASE_WRITER_ENTRY_FILES,
+  DATABASE_WRITER_PROCESSES,
   describeUnreadableConvexUrl,
   type HostStatus,
 } from "../../../systems/legacy/types";
@@ -42,15 +42,15 @@ export const preflightStep: Step<"preflight"> = {
   async run(context) {
     const findings = await runPreflight(context);
     const { facts, problems } = findings;
-    for (const line of describeSettingFindings(findings)) context.say(line);
-    if (problems.length > 0 || !facts) throw refusalError(problems);
-    for (const what of facts.leftBehind ?? []) context.say(describeUnmovedObject(what));
+    for (const line of describeSettingsComparison(findings)) context.say(line);
+    if (problems.length > 0 || !facts) throw createMoveRefusalError(problems);
+    for (const what of facts.leftBehind ?? []) context.say(describeSkippedTimescaleObject(what));
     for (const line of describeHaltEstimate(findings, context.settings)) context.say(line);
     return facts;
   },
 };
 
-export const describeUnmovedObject = (what: string): string =>
+export const describeSkippedTimescaleObject = (what: string): string =>
   `not moved, because the platform's Postgres has no Timescale: ${what}`;
 
 interface PreflightFindings extends HaltFindings, SettingFindings {
@@ -68,7 +68,7 @@ interface SettingFindings {
   readonly settingsError?: string;
 }
 
-export function describeSettingFindings({ settingDifferences = [], settingsError }: SettingFindings): string[] {
+export function describeSettingsComparison({ settingDifferences = [], settingsError }: SettingFindings): string[] {
   if (settingsError === undefined) return formatDifferences(settingDifferences);
   return [`Legacy's settings could not be compared with the platform's: ${settingsError}`];
 }
@@ -78,7 +78,7 @@ export function describeSettingFindings({ settingDifferences = [], settingsError
  * be moved.
  */
 interface HaltFindings {
-  readonly estimate?: HaltEstimate;
+  readonly estimate?: TradingHaltEstimate;
   /** Why the data's size could not be read. This does not block the move, which does not need the size. */
   readonly estimateError?: string;
 }
@@ -117,7 +117,7 @@ export async function runPreflight({
         () => undefined,
         (error: unknown) => error,
       );
-      if (unread instanceof TradingImpossible) {
+      if (unread instanceof TradingStoreUnavailable) {
         if (!options.appCannotTrade) problems.push(describeUnreadableKillSwitch(unread));
       } else if (unread !== undefined) throw unread;
     }),
@@ -144,7 +144,7 @@ export async function runPreflight({
         );
       // Check only that the legacy host can reach the URL. Whether the URL leads to the platform's Convex can be
       // verified only after the import.
-      else await requireHostReachesTarget({ world, settings }, false);
+      else await requireHostReachesTargetConvex({ world, settings }, false);
     }),
   ]);
   if (host) {
@@ -157,7 +157,7 @@ export async function runPreflight({
   const timescale = findEnabledTimescaleFlags(files?.values ?? {}, host);
   if (host && files) problems.push(...timescaleFlagProblems(timescale, settings));
   if (timescale.length > 0 && files) {
-    const stale = WRITER_PROCESSES.filter(
+    const stale = DATABASE_WRITER_PROCESSES.filter(
       (writer) =>
         ![undefined, files.values[TIMESCALE_URL_VARIABLE]].includes(
           host?.writers[writer].variables[TIMESCALE_URL_VARIABLE],
@@ -190,7 +190,7 @@ export async function runPreflight({
         `Convex's environment variable ${name} differs between the platform's Convex and legacy's. Fix: set it on either side; this sets the platform's (for legacy's, use ${world.source.address} and --side legacy): CONVEX_SELF_HOSTED_URL=${world.target.address} CONVEX_SELF_HOSTED_ADMIN_KEY="$(${settings.commands.adminKey} --side nomad --show)" npx convex env set ${name}`,
       );
   }
-  if (owners) problems.push(...ownerProblems(owners, settings));
+  if (owners) problems.push(...findNomadWriterProblems(owners, settings));
   for (const [where, bytes] of [
     ["on this machine", free],
     ["on the legacy host", host?.freeBytes],
@@ -204,7 +204,7 @@ export async function runPreflight({
   const halt: HaltFindings =
     source && host && files
       ? await measureDataSize(world, source.counts, timescale.length > 0).then(
-          (size) => ({ estimate: estimateHalt(size, settings.quietFor, measurements) }),
+          (size) => ({ estimate: estimateTradingHalt(size, settings.quietFor, measurements) }),
           (error: Error) => ({ estimateError: error.message }),
         )
       : {};
@@ -218,7 +218,7 @@ export async function runPreflight({
   if (!allInspected) return { facts: undefined, problems, ...halt, ...comparison };
   const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
   const leftBehind = database && (await tryCheck("the objects of Timescale", () => database.leftBehind()));
-  const running = WRITER_PROCESSES.filter((writer) => host.writers[writer].running !== undefined);
+  const running = DATABASE_WRITER_PROCESSES.filter((writer) => host.writers[writer].running !== undefined);
   // The TIMESCALE_URL database is moved only if the app uses it.
   const changed = timescale.length > 0 ? [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE] : [CONVEX_URL_VARIABLE];
   const envFiles = files.setting
@@ -261,7 +261,11 @@ interface EnvFileSummary {
 
 async function inspectEnvFiles(world: MoveWorld, settings: MoveSettings): Promise<EnvFileSummary> {
   const [values, ...files] = await Promise.all([
-    readEffectiveEnvValues(world.host, settings, [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, ...TIMESCALE_SWITCHES]),
+    readEffectiveEnvValues(world.host, settings, [
+      CONVEX_URL_VARIABLE,
+      TIMESCALE_URL_VARIABLE,
+      ...TIMESCALE_STORE_FLAGS,
+    ]),
     ...settings.envFiles.map(async (path) => ({ path, text: (await world.host.readFile(path))?.text ?? "" })),
   ]);
   return {
@@ -286,13 +290,13 @@ async function inspectConvex(
 
 function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[] {
   const problems: string[] = [];
-  for (const writer of WRITER_PROCESSES) {
+  for (const writer of DATABASE_WRITER_PROCESSES) {
     const { running, ours, strangers, convexUrl } = writers[writer];
     if (running && !ours)
       problems.push(
         `the pid file of the legacy ${writer} names process ${running.pid}, ` +
           `which is "${running.args}" and not the ${writer}: another program has that pid now, and the move would stop it. ` +
-          `Find the ${writer} (${findProcessCommand(WRITER_ENTRY_FILES[writer])}), and write its pid into the file; ` +
+          `Find the ${writer} (${buildProcessSearchCommand(DATABASE_WRITER_ENTRY_FILES[writer])}), and write its pid into the file; ` +
           `or remove the file if it is not running`,
       );
     for (const { pid, args, directoryUnknown } of strangers)
@@ -351,7 +355,7 @@ function timescaleFlagProblems(
   legacy: readonly EnabledTimescaleFlag[],
   { switchesOn: platform }: MoveSettings,
 ): string[] {
-  return TIMESCALE_SWITCHES.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
+  return TIMESCALE_STORE_FLAGS.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
     (key) =>
       platform.includes(key)
         ? `${key} is off at the legacy host and on here: the platform's app would look in Postgres for what the move brings to Convex. ` +

@@ -1,8 +1,8 @@
 /** The slow steps that can run while legacy is still trading, which keeps the freeze short. */
 import { rm } from "node:fs/promises";
-import { estimateHalt, snapshotBytes } from "../estimate";
+import { estimateTradingHalt, snapshotBytes } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
-import { refusalError, type Step } from "../step";
+import { createMoveRefusalError, type Step } from "../step";
 import { truncateProblems, requireExportedRows } from "./data";
 
 /**
@@ -25,16 +25,18 @@ export const trialExportStep: Step<"trial"> = {
     const { problems, tables, files } = await world.snapshots.validate(path);
     await rm(path, { force: true });
     if (problems.length > 0)
-      throw refusalError(truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)));
+      throw createMoveRefusalError(
+        truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
+      );
     if (!tables.some(({ documents }) => documents > 0))
-      throw refusalError([
+      throw createMoveRefusalError([
         "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
       ]);
     say(`an export takes ${seconds.toFixed(0)} s; the freeze has two of them`);
     const sampled = maybe("preflight")?.estimate?.size;
     if (!sampled) return { seconds };
     const size = { ...sampled, convexBytes: snapshotBytes(tables, files) };
-    const estimate = estimateHalt(size, settings.quietFor, [
+    const estimate = estimateTradingHalt(size, settings.quietFor, [
       { move, size, seconds: { trial: seconds } },
       ...measurements,
     ]);
@@ -59,7 +61,7 @@ export const backUpTargetStep: Step<"keep-target"> = {
     // Validate the backup: an undo restores the platform's Convex from it.
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         `the export of the platform's Convex (${path}) is not a usable backup: ${problems[0].place}: ` +
           `${problems[0].what}${problems.length > 1 ? `, and ${problems.length - 1} more` : ""}; ` +
           `export it again by repeating the command`,
@@ -101,7 +103,7 @@ export const copyVariablesStep: Step<"variables"> = {
     const stored = await world.target.environment();
     const missing = set.filter((name) => values.has(name) && !stored.has(name));
     if (missing.length > 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         `the platform's Convex did not store ${missing.join(", ")}, which the app's functions read. Fix: check its log, and resume the move`,
       ]);
     return { set };

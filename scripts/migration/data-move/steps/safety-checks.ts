@@ -1,14 +1,14 @@
 /** Checks that the legacy host still uses its own Convex, and that no other client writes to the platform's. */
 import { existsSync } from "node:fs";
-import { refusalError, type MoveSettings, type StepContext } from "../step";
+import { createMoveRefusalError, type MoveSettings, type StepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
-import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_SWITCHES } from "../../../systems/legacy/variables";
+import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../systems/legacy/variables";
 import type { SideAssignments, MoveWorld } from "../world";
 import {
-  WRITER_PROCESSES,
+  DATABASE_WRITER_PROCESSES,
   describeUnreadableConvexUrl,
   type HostStatus,
-  type WriterProcess,
+  type DatabaseWriterProcess,
 } from "../../../systems/legacy/types";
 
 const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
@@ -30,7 +30,7 @@ export interface EnabledTimescaleFlag {
    * The running processes that have the `TIMESCALE_*` flag enabled although no env file enables it: the value came from
    * a systemd unit, a shell, or an earlier version of a file. Empty if an env file enables the flag.
    */
-  readonly onlyOf: readonly WriterProcess[];
+  readonly onlyOf: readonly DatabaseWriterProcess[];
 }
 
 /**
@@ -41,8 +41,8 @@ export function findEnabledTimescaleFlags(
   values: Readonly<Record<string, string>>,
   host: HostStatus | undefined,
 ): EnabledTimescaleFlag[] {
-  return TIMESCALE_SWITCHES.flatMap((key) => {
-    const running = WRITER_PROCESSES.filter((writer) => isOn(host?.writers[writer].variables[key]));
+  return TIMESCALE_STORE_FLAGS.flatMap((key) => {
+    const running = DATABASE_WRITER_PROCESSES.filter((writer) => isOn(host?.writers[writer].variables[key]));
     if (isOn(values[key])) return [{ key, onlyOf: [] }];
     return running.length > 0 ? [{ key, onlyOf: running }] : [];
   });
@@ -54,7 +54,7 @@ export function findEnabledTimescaleFlags(
  * @param imported whether this move's import has completed. Before that, both lists may be empty, which proves nothing
  * @throws UserError if the legacy host reaches a different Convex, or none
  */
-export async function requireHostReachesTarget(
+export async function requireHostReachesTargetConvex(
   { world, settings }: Pick<StepContext, "world" | "settings">,
   imported = true,
 ): Promise<void> {
@@ -63,26 +63,26 @@ export async function requireHostReachesTarget(
   const [targetImports, importsSeenByHost] = await Promise.all([
     world.target.imports(),
     world.importsFromHost(convexUrl).catch((error: Error) => {
-      throw refusalError([
+      throw createMoveRefusalError([
         `the legacy host cannot verify that ${convexUrl} (dataMove.convexUrl) is the platform's Convex: ${error.message}. ${fixHint}`,
       ]);
     }),
   ]);
   if (imported && targetImports.length === 0)
-    throw refusalError([
+    throw createMoveRefusalError([
       `the platform's Convex, ${world.target.address}, shows no completed import, ` +
         `although this move has just imported into it. Its imports identify it, ` +
         `so it is unknown whether the legacy host reaches it at ${convexUrl}. Fix: check its log; ` +
         `then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
     ]);
   if (targetImports.join() !== importsSeenByHost.join())
-    throw refusalError([
+    throw createMoveRefusalError([
       `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ${world.target.address}: its count of completed imports is ${importsSeenByHost.length}${importsSeenByHost.length > 0 ? `, ${importsSeenByHost.at(-1)} among them` : ""}, and the platform's ${targetImports.length}${targetImports.length > 0 ? `, ${targetImports.at(-1)} among them` : ""}. The legacy processes would write to the wrong one. ${fixHint}`,
     ]);
 }
 
 /** Returns a problem, with its fix, for each of Nomad's worker and API that is writing to the platform's Convex. */
-export function ownerProblems(owners: SideAssignments, { commands }: MoveSettings): string[] {
+export function findNomadWriterProblems(owners: SideAssignments, { commands }: MoveSettings): string[] {
   return [
     ...(owners.worker === "nomad"
       ? [
@@ -101,25 +101,25 @@ export function ownerProblems(owners: SideAssignments, { commands }: MoveSetting
  * Verifies that neither the worker nor the traffic is assigned to Nomad, which would write to the data being replaced.
  * @throws UserError if either is; also throws if Consul cannot be read
  */
-export async function requireLegacyOwner({ keys }: MoveWorld, settings: MoveSettings): Promise<void> {
-  const problems = ownerProblems(await keys.owners(), settings);
-  if (problems.length > 0) throw refusalError(problems);
+export async function requireLegacyOwnsWorkerAndTraffic({ keys }: MoveWorld, settings: MoveSettings): Promise<void> {
+  const problems = findNomadWriterProblems(await keys.owners(), settings);
+  if (problems.length > 0) throw createMoveRefusalError(problems);
 }
 
 /**
  * Starts the given legacy processes. For the worker, checks just before and just after the start that legacy owns it,
  * because the guardian or an operator may have reassigned it.
  */
-export async function startWriters(
+export async function startLegacyWriters(
   { world, settings }: Pick<StepContext, "world" | "settings">,
-  writers: readonly WriterProcess[],
+  writers: readonly DatabaseWriterProcess[],
 ): Promise<void> {
   const requireWorkerOwnership = async (done: string): Promise<void> => {
     const { worker } = await world.keys.owners();
     // If the worker-owner key does not exist, only legacy can run the worker.
     if (worker === undefined || worker === "legacy") return;
     if (done !== "") await world.host.stop("worker");
-    throw refusalError([
+    throw createMoveRefusalError([
       `worker-owner is ${worker}, and the legacy worker starts only when legacy is the owner: two workers would ingest and reconcile twice. ` +
         `${done || "Nothing was started"}. Fix: give the worker to legacy, and retry: ${settings.commands.giveBack}`,
     ]);
@@ -134,11 +134,14 @@ export async function startWriters(
  * Verifies that started legacy processes are still running, since one may exit right after its start.
  * @throws UserError if any of `wanted` is not running
  */
-export async function requireRunning({ host }: MoveWorld, wanted: readonly WriterProcess[]): Promise<void> {
+export async function requireLegacyWritersRunning(
+  { host }: MoveWorld,
+  wanted: readonly DatabaseWriterProcess[],
+): Promise<void> {
   const { writers } = await host.inspect();
   const stopped = wanted.filter((writer) => !writers[writer].running || !writers[writer].ours);
   if (stopped.length > 0)
-    throw refusalError(
+    throw createMoveRefusalError(
       stopped.map(
         (writer) =>
           `the legacy ${writer} is not running although it was started. Fix: check its log on the legacy host`,
@@ -154,7 +157,7 @@ export async function requireSourceUnchanged({ world, fact, settings, say }: Ste
   const { file, tables } = fact("export");
   const fix = `restore the snapshot, and retry: ${settings.commands.import("legacy", file)}`;
   const counts = await world.source.counts().catch((error: Error) => {
-    throw refusalError([
+    throw createMoveRefusalError([
       `legacy's own Convex (${world.source.address}) does not respond, and the undo needs it: ${error.message}. Nothing was changed. Fix: start it, and retry`,
     ]);
   });
@@ -165,14 +168,14 @@ export async function requireSourceUnchanged({ world, fact, settings, say }: Ste
   );
   if (wrong.length === 0 && existsSync(file)) wrong.push(...(await world.source.compare(file)));
   if (wrong.length > 0)
-    throw refusalError([
+    throw createMoveRefusalError([
       `legacy's own Convex no longer matches the move's snapshot (${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). Nothing was changed. Fix: ${fix}`,
     ]);
   say(`legacy's own Convex matches the move's snapshot: ${tables.length} tables`);
 }
 
 /** Returns a problem for each of the move's env files whose CONVEX_URL does not point at legacy's own Convex. */
-export async function findMisdirectedEnvFiles({
+export async function findEnvFilesWithWrongConvexUrl({
   world,
   settings,
   optionalFact: maybe,
@@ -195,12 +198,12 @@ export async function findMisdirectedEnvFiles({
 }
 
 /** Returns a problem for each running legacy process whose CONVEX_URL is unknown, or is not legacy's own Convex. */
-export async function findMisdirectedWriters({
+export async function findWritersWithWrongConvexUrl({
   world,
   settings,
 }: Pick<StepContext, "world" | "settings">): Promise<string[]> {
   const { writers } = await world.host.inspect();
-  return WRITER_PROCESSES.flatMap((writer) => {
+  return DATABASE_WRITER_PROCESSES.flatMap((writer) => {
     const { running, convexUrl } = writers[writer];
     if (!running) return [];
     if (convexUrl === undefined) return [describeUnreadableConvexUrl(writer)];
@@ -233,7 +236,7 @@ export async function findTargetDatabaseUsers({ world, settings }: StepContext, 
           ]
         : [],
     ),
-    ...WRITER_PROCESSES.flatMap((writer) =>
+    ...DATABASE_WRITER_PROCESSES.flatMap((writer) =>
       writers[writer].running && writers[writer].variables[TIMESCALE_URL_VARIABLE] === target
         ? [
             `the legacy ${writer} (process ${writers[writer].running.pid}) still has the platform's database in ${TIMESCALE_URL_VARIABLE}. Fix: restart it with legacy's own`,
@@ -269,10 +272,10 @@ export async function requireUnchangedSincePreflight(context: StepContext): Prom
   const [owners, evidence, files, writers] = await Promise.all([
     world.keys.owners(),
     findEvidenceChanges(context),
-    findMisdirectedEnvFiles(context),
-    findMisdirectedWriters(context),
+    findEnvFilesWithWrongConvexUrl(context),
+    findWritersWithWrongConvexUrl(context),
   ]);
-  const problems = [...ownerProblems(owners, settings), ...files, ...writers, ...evidence];
+  const problems = [...findNomadWriterProblems(owners, settings), ...files, ...writers, ...evidence];
   // Skip this comparison when the import is retried: the first attempt has changed the row counts itself.
   if (attempts("import") <= 1) {
     const { counts } = fact("keep-target");
@@ -292,7 +295,7 @@ export async function requireUnchangedSincePreflight(context: StepContext): Prom
       );
   }
   if (problems.length > 0)
-    throw refusalError(
+    throw createMoveRefusalError(
       problems,
       `The state has changed since this move began, so it stopped without further changes. ` +
         `Find out why, then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,

@@ -5,12 +5,12 @@
 import { pollUntil } from "../../../command/poll";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../../systems/legacy/variables";
 import { restoreAssignments, replaceEnvValues } from "../env-file";
-import { evidenceRecord, parseMoveId } from "../evidence-record";
-import { refusalError, type Step, type StepContext } from "../step";
-import { WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../systems/legacy/types";
+import { buildMoveEvidenceRecord, parseMoveId } from "../evidence-record";
+import { createMoveRefusalError, type Step, type StepContext } from "../step";
+import { DATABASE_WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../systems/legacy/types";
 import { requireExportedRows, requireUnchangedSinceExport } from "./data";
-import { restoreKillSwitch, requireFrozen, waitForHealthyApi } from "./freeze";
-import { requireHostReachesTarget, requireRunning, startWriters } from "./safety-checks";
+import { restoreKillSwitch, requireNoWritesSinceFreeze, waitForHealthyApi } from "./freeze";
+import { requireHostReachesTargetConvex, requireLegacyWritersRunning, startLegacyWriters } from "./safety-checks";
 
 const POLL_INTERVAL_MS = 2_000;
 const DISCARDED_WRITES_FILE = "given-up.zip";
@@ -26,7 +26,7 @@ export const recordEvidenceStep: Step<"evidence"> = {
   phase: "freeze",
   async run(context) {
     await requireUnchangedSinceExport(context);
-    await context.world.keys.setEvidence({ verdict: "pass", record: evidenceRecord(context) });
+    await context.world.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
     return {};
   },
   async undo({ world, optionalFact: maybe }) {
@@ -55,7 +55,7 @@ async function requireCurrentEvidence(context: StepContext): Promise<void> {
   const { world, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
-    return requireFrozen(context);
+    return requireNoWritesSinceFreeze(context);
   // An interrupted attempt may already have changed TIMESCALE_URL, so compare the databases only on the first attempt.
   const database = fact("preflight").timescale && attempts("switch") === 1;
   if (fact("preflight").timescale && !database)
@@ -65,18 +65,18 @@ async function requireCurrentEvidence(context: StepContext): Promise<void> {
   return requireUnchangedSinceExport(context, database);
 }
 
-export const switchUrlStep: Step<"switch"> = {
+export const switchDatabaseUrlsStep: Step<"switch"> = {
   id: "switch",
   title: "Point the legacy processes at the platform's Convex",
   phase: "freeze",
   async run(context) {
     const { world, fact, move, settings } = context;
     await requireCurrentEvidence(context);
-    await requireHostReachesTarget(context);
+    await requireHostReachesTargetConvex(context);
     const { verdict, record } = await world.keys.evidence();
     const by = parseMoveId(record);
     if (verdict !== "pass" || by !== move)
-      throw refusalError([
+      throw createMoveRefusalError([
         `the evidence of this move is not in Consul (verdict: ${verdict ?? "none"}, ` +
           `by ${by === undefined ? "no move" : `the move ${by}`}): CONVEX_URL is changed only after a recorded validation. ` +
           `The evidence has changed. Fix: undo and start over: ${settings.commands.undo}`,
@@ -183,12 +183,12 @@ export const startWritersStep: Step<"start"> = {
     const { world, fact, settings, signal } = context;
     const at = world.clock.now().toISOString();
     const { running } = fact("preflight");
-    await startWriters(context, running);
+    await startLegacyWriters(context, running);
     if (running.includes("api")) await waitForHealthyApi(world, signal);
-    await requireRunning(world, running);
+    await requireLegacyWritersRunning(world, running);
     const { writers } = await world.host.inspect();
     const values = await newEnvValues(context);
-    const elsewhere = WRITER_PROCESSES.filter((writer) => writers[writer].running).flatMap((writer) => {
+    const elsewhere = DATABASE_WRITER_PROCESSES.filter((writer) => writers[writer].running).flatMap((writer) => {
       const { convexUrl, variables } = writers[writer];
       if (convexUrl === undefined) return [describeUnreadableConvexUrl(writer)];
       const fixFor = (key: string): string =>
@@ -208,7 +208,7 @@ export const startWritersStep: Step<"start"> = {
             ]),
       ];
     });
-    if (elsewhere.length > 0) throw refusalError(elsewhere);
+    if (elsewhere.length > 0) throw createMoveRefusalError(elsewhere);
     return { at };
   },
   async undo({ world, file, say, optionalFact: maybe, move, settings }) {
@@ -217,7 +217,7 @@ export const startWritersStep: Step<"start"> = {
       () => undefined,
       (error: Error) => error.message,
     );
-    for (const writer of WRITER_PROCESSES) await world.host.stop(writer);
+    for (const writer of DATABASE_WRITER_PROCESSES) await world.host.stop(writer);
     if (connectionError !== undefined) {
       say(
         `the platform's Convex does not respond (${connectionError}): ` +
@@ -232,7 +232,7 @@ export const startWritersStep: Step<"start"> = {
     await world.target.exportTo(path);
     const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         `${path}, the only copy of the writes since the thaw, is invalid: ` +
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
@@ -282,7 +282,7 @@ export const verifyWritesStep: Step<"writing"> = {
       .filter(([table, rows]) => counts[table] !== rows)
       .map(([table]) => table);
     if (left.length > 0)
-      throw refusalError([
+      throw createMoveRefusalError([
         `the worker writes to the platform's Convex, but another client still writes to legacy's (${left.join(", ")}). ` +
           `Each has rows that the other lacks; find that client, and point it at ${settings.convexUrl}`,
       ]);
@@ -301,12 +301,12 @@ export const resumeTradingStep: Step<"resume-trading"> = {
 };
 
 /** Rewrites the evidence record in Consul, now that the freeze has ended and its duration is known. */
-export const completeRecordStep: Step<"record"> = {
+export const finalizeEvidenceRecordStep: Step<"record"> = {
   id: "record",
   title: "Complete the record",
   phase: "thaw",
   async run(context) {
-    await context.world.keys.setEvidence({ verdict: "pass", record: evidenceRecord(context) });
+    await context.world.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
     return {};
   },
 };

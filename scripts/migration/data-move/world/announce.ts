@@ -3,7 +3,7 @@ import { needsAlertToken, sendAlert, type DestinationSettings } from "../../../.
 import { request } from "../../../systems/http";
 import type { MoveWorld } from "../world";
 
-export function createAnnouncer({
+export function createFreezeAnnouncer({
   alerts,
   environment,
   readSecret,

@@ -11,7 +11,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../../contracts/problem";
 import { parseJson } from "../../../command/json";
 import type { Environment } from "../../../../environments/schema";
-import type { Variables } from "../../../command/io";
+import type { ProcessEnvVariables } from "../../../command/io";
 import type { AppSource } from "../world";
 import { refuseExampleHost } from "../../../systems/example-hosts";
 
@@ -30,7 +30,7 @@ export interface AppSourceOptions {
   /** Path of the bare Git repository that caches fetched commits. */
   readonly cache: string;
   /** Environment variables for git, such as HOME and the SSH agent's socket. */
-  readonly variables: Variables;
+  readonly variables: ProcessEnvVariables;
   readonly signal?: AbortSignal;
 }
 
@@ -65,7 +65,7 @@ const UNCONFIGURED_APP_SOURCE: AppSource = { name: "unknown", check: refuseUnkno
 
 type GitRunner = (args: readonly string[]) => Promise<string>;
 
-function createGitRunner(variables: Variables, signal: AbortSignal | undefined): GitRunner {
+function createGitRunner(variables: ProcessEnvVariables, signal: AbortSignal | undefined): GitRunner {
   return async (args) => {
     try {
       // Disable git's password prompt, since the command runs non-interactively.

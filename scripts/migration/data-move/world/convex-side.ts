@@ -7,10 +7,10 @@ import { openSnapshot } from "../../../data/snapshot/open";
 import { compareWithInstance } from "../../../data/convex/comparison";
 import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
-import { closeRunningRuns, RUNS_TABLE } from "../../../data/convex/runs";
+import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
 import type { ConvexClients } from "../../../data/convex/sides";
 import { estimateSnapshotBytes } from "../../../data/convex/size";
-import type { ConvexSide } from "../world";
+import type { ConvexAdminClient } from "../world";
 import type { SnapshotValidator } from "./snapshot-validator";
 
 /**
@@ -18,7 +18,7 @@ import type { SnapshotValidator } from "./snapshot-validator";
  */
 const IMPORT_POLL_INTERVAL_MS = 1_000;
 
-export interface ConvexSideOptions {
+export interface ConvexAdminClientOptions {
   /** Folder that records uploads, so that an interrupted upload can resume. */
   readonly recordFolder: string;
   readonly criticalTables: readonly string[];
@@ -28,10 +28,10 @@ export interface ConvexSideOptions {
   readonly signal: AbortSignal;
 }
 
-export function createConvexSide(
+export function createConvexAdminClient(
   { instance, cli }: ConvexClients,
-  { recordFolder, criticalTables, check, progress, say, signal }: ConvexSideOptions,
-): ConvexSide {
+  { recordFolder, criticalTables, check, progress, say, signal }: ConvexAdminClientOptions,
+): ConvexAdminClient {
   const { side, address } = instance.access;
   return {
     side,
@@ -46,8 +46,8 @@ export function createConvexSide(
     imports: async () =>
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {
-      if (!(await instance.tables()).includes(RUNS_TABLE)) return undefined;
-      for await (const { started_at } of instance.documents(RUNS_TABLE, "desc", 1))
+      if (!(await instance.tables()).includes(INGESTION_RUNS_TABLE)) return undefined;
+      for await (const { started_at } of instance.documents(INGESTION_RUNS_TABLE, "desc", 1))
         return typeof started_at === "string" ? started_at : undefined;
       return undefined;
     },
@@ -75,7 +75,7 @@ export function createConvexSide(
     },
     deploy: (folder) => cli.deploy(folder),
     async closeRuns() {
-      const { closed, withoutId } = await closeRunningRuns(instance);
+      const { closed, withoutId } = await closeRunningIngestionRuns(instance);
       if (withoutId.length > 0)
         say(
           `${withoutId.length} runs that are marked as running have no id by which the app could close them, and stay: ${withoutId.slice(0, 3).join(", ")}`,

@@ -1,6 +1,6 @@
 /** Finds the database objects that depend on the Timescale extension, which the platform's Postgres does not have. */
 
-export interface ExtensionObjects {
+export interface TimescaleDependentObjects {
   /** Hypertables need a separate copy: their rows are stored in chunks in another schema, which pg_dump would omit. */
   readonly hypertables: readonly { readonly name: string; readonly columns: string }[];
   /** Continuous aggregates, and views that depend on one or on a function of the extension. */
@@ -20,10 +20,10 @@ export const quoteSqlLiteral = (text: string): string => `'${text.replaceAll("'"
  * Lists the objects that depend on Timescale, with schema-qualified, quoted names.
  * @param query runs SQL in the source database
  */
-export async function readExtensionObjects(
+export async function readTimescaleDependentObjects(
   query: (sql: string) => Promise<readonly string[]>,
   schema: string,
-): Promise<ExtensionObjects> {
+): Promise<TimescaleDependentObjects> {
   if ((await query("SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")).length === 0)
     return { hypertables: [], views: [], leftBehind: [] };
   const rows = (await query(extensionObjectsSql(quoteSqlLiteral(schema)))).map(

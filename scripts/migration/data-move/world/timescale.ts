@@ -4,11 +4,17 @@
  */
 import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
-import type { Side } from "../../../systems/sides";
+import type { CutoverSide } from "../../../systems/sides";
 import type { TimescaleMover } from "../world";
-import { checkoutRunner, type ScriptRunner } from "../../../systems/legacy/shell";
-import { PSQL_COMMAND, libpqExportCommand, wrapInBash, psqlScript, libpqVariables } from "../../../systems/legacy/psql";
-import { EXTENSION_TRIGGER_PATTERN, quoteSqlLiteral, readExtensionObjects } from "./timescale-extension";
+import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
+import {
+  PSQL_COMMAND,
+  libpqExportCommand,
+  wrapInBash,
+  buildPsqlScript,
+  libpqVariables,
+} from "../../../systems/legacy/psql";
+import { EXTENSION_TRIGGER_PATTERN, quoteSqlLiteral, readTimescaleDependentObjects } from "./timescale-extension";
 
 type TimescaleSettings = NonNullable<Environment["dataMove"]["timescale"]>;
 const REQUIRED_PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
@@ -41,18 +47,19 @@ export function createTimescaleMover({
   targetUrl,
   run,
 }: TimescaleOptions): TimescaleMover {
-  const bash = (body: string): Promise<readonly string[]> => checkoutRunner(run, checkout)(wrapInBash(body));
+  const bash = (body: string): Promise<readonly string[]> =>
+    createCheckoutScriptRunner(run, checkout)(wrapInBash(body));
   const source = async (): Promise<string> => libpqVariables((await sourceUrl()) ?? "");
   const target = async (): Promise<string> => libpqVariables(await targetUrl());
-  const psql = async (side: Side, sql: string): Promise<readonly string[]> =>
-    bash(psqlScript(side === "legacy" ? await source() : await target(), sql));
+  const psql = async (side: CutoverSide, sql: string): Promise<readonly string[]> =>
+    bash(buildPsqlScript(side === "legacy" ? await source() : await target(), sql));
   const tables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${quoteSqlLiteral(named.schema)} AND c.relkind IN ('r', 'p') AND NOT c.relispartition`;
   const clear = async (): Promise<void> =>
     void (await psql(
       "nomad",
       `SELECT format('DROP TABLE IF EXISTS %I.%I CASCADE', n.nspname, c.relname) FROM ${tables} \\gexec`,
     ));
-  const extensionObjects = () => readExtensionObjects((sql) => psql("legacy", sql), named.schema);
+  const extensionObjects = () => readTimescaleDependentObjects((sql) => psql("legacy", sql), named.schema);
   /**
    * Returns SQL that empties the target database: it drops the tables that the copy recreates, and truncates the
    * others. Those are not dropped, because a running API creates its tables only once, and fails without them.
@@ -144,7 +151,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       // Read the secret outside `queryOrReport`, so that a secret store failure is not reported as an unreachable
       // database.
       await targetUrl();
-      const queryOrReport = async (side: Side, sql: string, what: string): Promise<readonly string[]> =>
+      const queryOrReport = async (side: CutoverSide, sql: string, what: string): Promise<readonly string[]> =>
         psql(side, sql).catch((error: Error) => {
           problems.push(
             `the ${what} is unreachable from the legacy host (${error.message}). ` +

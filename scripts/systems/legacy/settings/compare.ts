@@ -7,7 +7,7 @@ import { SECRETS } from "../../../../contracts/secrets";
 import type { AppService } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { marketsSchema } from "../../../../environments/schema/platform";
-import { SERVICE_BY_TUNING_SECTION, tuningErrors } from "../../../../environments/schema/tuning-checks";
+import { SERVICE_BY_TUNING_SECTION, findTuningError } from "../../../../environments/schema/tuning-checks";
 import { looksSecret } from "./secret-values";
 
 export type Variables = Readonly<Record<string, string>>;
@@ -17,7 +17,8 @@ export type PlatformSettings = Pick<Environment, "tuning" | "markets"> & {
 type TuningSection = keyof Environment["tuning"];
 
 /** Why legacy's value cannot be copied to the environment file. */
-export type CopyObstacle = "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "fixed" | "derived" | "unset";
+export type UncopyableSettingReason =
+  "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "fixed" | "derived" | "unset";
 
 /**
  * A setting that differs between legacy and the platform. Safe to print and store: values that look like secrets are
@@ -34,7 +35,7 @@ export interface SettingDifference {
   readonly legacy?: string | null;
   readonly platform?: string | null;
   /** Why the legacy value cannot be copied into `fields`; omitted if it can. */
-  readonly obstacle?: CopyObstacle;
+  readonly obstacle?: UncopyableSettingReason;
 }
 
 /** Keys that the platform deliberately overrides: addresses, ports, pool sizes and the runtime's mode. */
@@ -121,12 +122,12 @@ function effectiveValue({ key, kind, default: fallback }: EnvEntry, written: str
   return (kind === "csv" ? splitList(value).join(",") : value) || fallback || null;
 }
 
-function findObstacle(entry: EnvEntry, service: AppService, value: string | null): CopyObstacle | undefined {
+function findObstacle(entry: EnvEntry, service: AppService, value: string | null): UncopyableSettingReason | undefined {
   if (value === null) return "unset";
   if (AMBIGUOUS_VALUE_PATTERN.test(value)) return "ambiguous";
   if (valueError(entry, value)) return "invalid";
   if (REFUSED_IN_PRODUCTION.includes(entry.key) && value !== "false") return "fixed";
-  if (tuningErrors(service, entry.key, value)) return "fixed";
+  if (findTuningError(service, entry.key, value)) return "fixed";
   return FILE_KEY.test(entry.key) ? "file" : undefined;
 }
 
@@ -144,7 +145,7 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
     field: keyof typeof markets,
     before: readonly string[] | undefined,
     after: readonly string[],
-    otherwise?: CopyObstacle,
+    otherwise?: UncopyableSettingReason,
   ): SettingDifference[] => {
     if (!before || before.map(spelled).join() === after.map(spelled).join()) return [];
     const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";

@@ -2,9 +2,9 @@
  * Formats the differences between legacy's settings and the platform's, with the environment file lines that would
  * resolve them.
  */
-import type { CopyObstacle, SettingDifference } from "./compare";
+import type { UncopyableSettingReason, SettingDifference } from "./compare";
 
-const ADVICE_BY_OBSTACLE: Readonly<Record<CopyObstacle, string>> = {
+const ADVICE_BY_OBSTACLE: Readonly<Record<UncopyableSettingReason, string>> = {
   unknown: "If the app needs it, add it to contracts/env-catalog.ts",
   secret:
     'It looks like a secret. If it is one, store it as one (CONTRIBUTING.md, "Add a secret"); otherwise copy it yourself',

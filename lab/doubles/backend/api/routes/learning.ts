@@ -2,7 +2,7 @@
 import { findPair } from "../../pairs";
 import { fetchCandleRows } from "../../feeds";
 import { insertRow, queryRows, type Row } from "../../store";
-import { invalidRequestError, readObjectBody, type ApiContext, type Handler, type Routes } from "../router";
+import { invalidRequestError, readObjectBody, type ApiContext, type RouteHandler, type Routes } from "../router";
 import { recordAuditEvent } from "./market";
 
 /** Maximum number of candles per training request: an ordinary training window in the app. */
@@ -53,7 +53,7 @@ async function loadTrainingFeatures(
   }));
 }
 
-const handleTraining: Handler = async (call) => {
+const handleTraining: RouteHandler = async (call) => {
   const { api } = call;
   const body = await readObjectBody(call);
   const pair = findPair(String(body.pair), api.settings.pairs);
@@ -100,7 +100,7 @@ const handleTraining: Handler = async (call) => {
   return { status: 201, body: { agentVersion, datasetVersion, artifact } };
 };
 
-const getLearningStatus: Handler = async ({ api }) => {
+const getLearningStatus: RouteHandler = async ({ api }) => {
   const checkedAt = new Date(api.now()).toISOString();
   const health = await callRlService<Row>(api, "/health").then(
     (answer) => ({ status: "ok", checkedAt, environment: answer.environment, error: null }),

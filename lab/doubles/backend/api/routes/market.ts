@@ -1,6 +1,6 @@
 /** Routes for pairs, candles and backfills. */
 import { DEFAULT_CATALOG } from "../../../../../contracts/markets";
-import { ingest, type PairSummary } from "../../ingest";
+import { ingestMarketData, type PairIngestionSummary } from "../../ingest";
 import { findPair, exchangeSymbol } from "../../pairs";
 import { insertRow } from "../../store";
 import {
@@ -9,8 +9,8 @@ import {
   readObjectBody,
   HttpError,
   type RouteRequest,
-  type Handler,
-  type Reply,
+  type RouteHandler,
+  type RouteReply,
   type Routes,
 } from "../router";
 
@@ -18,7 +18,7 @@ function catalogSection(pair: string): "gold" | "crypto" {
   return DEFAULT_CATALOG.gold.some((gold) => exchangeSymbol(gold) === exchangeSymbol(pair)) ? "gold" : "crypto";
 }
 
-const listPairs: Handler = ({ api, query }) => {
+const listPairs: RouteHandler = ({ api, query }) => {
   const requested = query.get("section");
   const data = api.settings.pairs.map((pair) => ({
     pair,
@@ -28,7 +28,7 @@ const listPairs: Handler = ({ api, query }) => {
   return { body: { data: requested ? data.filter((entry) => entry.section === requested) : data } };
 };
 
-const listCandles: Handler = async ({ api, query }) => {
+const listCandles: RouteHandler = async ({ api, query }) => {
   const requested = query.get("pair") ?? api.settings.pairs[0];
   const pair = findPair(requested, api.settings.pairs);
   if (!pair) throw new HttpError(400, { error: `Unsupported pair ${requested}` });
@@ -48,7 +48,7 @@ const listCandles: Handler = async ({ api, query }) => {
 };
 
 /** Returns the caller's name, from the same headers that the app reads. */
-export const requestActor = ({ headers }: RouteRequest): string =>
+export const readCallerName = ({ headers }: RouteRequest): string =>
   headers.get("x-actor") ?? headers.get("x-user") ?? headers.get("x-ops-actor") ?? "system";
 
 /** Inserts an audit event, as the app does for every mutation. */
@@ -60,7 +60,7 @@ export async function recordAuditEvent(
   resource_id: string | null = null,
 ): Promise<void> {
   await insertRow(call.api.store, "ops_audit_events", {
-    actor: requestActor(call),
+    actor: readCallerName(call),
     action,
     resource_type,
     resource_id,
@@ -84,7 +84,7 @@ async function runIngestion(
   action: string,
   batchesKey: "maxBatches" | "max_batches",
   defaultBatches: number,
-): Promise<PairSummary[]> {
+): Promise<PairIngestionSummary[]> {
   const { settings, store, bingx, instance, now } = call.api;
   const body = await readObjectBody(call);
   const batches = body[batchesKey];
@@ -97,7 +97,7 @@ async function runIngestion(
     return known;
   });
   const intervals = parseStringList(body.intervals, "intervals") ?? settings.intervals;
-  const summaries = await ingest(
+  const summaries = await ingestMarketData(
     store,
     bingx,
     {
@@ -115,18 +115,18 @@ async function runIngestion(
 }
 
 const respondAccepted =
-  (handler: (call: RouteRequest) => Promise<PairSummary[]>): Handler =>
-  async (call): Promise<Reply> => {
+  (handler: (call: RouteRequest) => Promise<PairIngestionSummary[]>): RouteHandler =>
+  async (call): Promise<RouteReply> => {
     await handler(call);
     return { status: 202, body: { status: "accepted" } };
   };
 const respondWithSummaries =
-  (handler: (call: RouteRequest) => Promise<PairSummary[]>): Handler =>
-  async (call): Promise<Reply> => ({ status: 202, body: await handler(call) });
+  (handler: (call: RouteRequest) => Promise<PairIngestionSummary[]>): RouteHandler =>
+  async (call): Promise<RouteReply> => ({ status: 202, body: await handler(call) });
 const defaultBackfillBatches = (call: RouteRequest): number => call.api.settings.backfillBatches;
 
 /** Backfills one pair for a BingX source type. As in the app, `start` and `end` are validated but not used. */
-const backfillDataSource: Handler = async (call) => {
+const backfillDataSource: RouteHandler = async (call) => {
   const body = await readObjectBody(call);
   if (!String(body.sourceType).startsWith("bingx_")) throw new HttpError(400, { error: "Unsupported source type" });
   for (const name of ["start", "end"])
@@ -144,7 +144,7 @@ const backfillDataSource: Handler = async (call) => {
 
 /** Wraps a handler of POST /ops/ingestion/:source/... so that it rejects every data source except BingX. */
 const requireBingxSource =
-  (handler: Handler): Handler =>
+  (handler: RouteHandler): RouteHandler =>
   (call) => {
     if (call.params.source !== "bingx")
       throw ["tradingview", "telegram"].includes(call.params.source)

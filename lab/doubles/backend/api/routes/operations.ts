@@ -1,7 +1,7 @@
 /** Monitoring routes for operators. Routes that return 200 in the app despite a database failure do so here too. */
 import { FEED_NAMES } from "../../../../../contracts/markets";
-import { summarizeGapHealth } from "../../gaps";
-import { findPair, storedPairs } from "../../pairs";
+import { summarizeMarketDataGaps } from "../../gaps";
+import { findPair, omitAliasPairs } from "../../pairs";
 import { loadSourceStatuses } from "../../source-status";
 import { equalsFilter, queryRows, upsertRows, type Row } from "../../store";
 import {
@@ -10,8 +10,8 @@ import {
   readObjectBody,
   HttpError,
   type RouteRequest,
-  type Handler,
-  type Reply,
+  type RouteHandler,
+  type RouteReply,
   type Routes,
 } from "../router";
 
@@ -19,8 +19,8 @@ import {
  * Wraps a handler to return 200 with a fallback body when the store fails, as the app does. A count of zero in a
  * response can therefore mean either no rows or a store failure.
  */
-function withStoreFallback(handler: Handler, fallback: (call: RouteRequest) => unknown): Handler {
-  return async (call): Promise<Reply> => {
+function withStoreFallback(handler: RouteHandler, fallback: (call: RouteRequest) => unknown): RouteHandler {
+  return async (call): Promise<RouteReply> => {
     try {
       return await handler(call);
     } catch (error) {
@@ -32,7 +32,7 @@ function withStoreFallback(handler: Handler, fallback: (call: RouteRequest) => u
 }
 
 const createListHandler =
-  (table: string, newestBy: string, defaultLimit: number, maxLimit = 500): Handler =>
+  (table: string, newestBy: string, defaultLimit: number, maxLimit = 500): RouteHandler =>
   async ({ api, query }) => ({
     body: await queryRows(api.store, table, {
       newestBy,
@@ -44,16 +44,16 @@ const generatedAtField = ({ api }: RouteRequest): { generated_at: string } => ({
   generated_at: new Date(api.now()).toISOString(),
 });
 
-const listSourceStatuses: Handler = async ({ api, query }) => {
+const listSourceStatuses: RouteHandler = async ({ api, query }) => {
   const requestedPair = query.get("pair");
   const pairs =
     requestedPair === null
-      ? storedPairs(api.settings.pairs)
+      ? omitAliasPairs(api.settings.pairs)
       : [findPair(requestedPair, api.settings.pairs) ?? requestedPair];
   return { body: await loadSourceStatuses(api.store, pairs, api.now()) };
 };
 
-const getGapHealth: Handler = async ({ api, query }) => {
+const getGapHealth: RouteHandler = async ({ api, query }) => {
   const [pair, source, limit] = [query.get("pair"), query.get("source_type"), query.get("limit")];
   if (pair !== null && !findPair(pair, api.settings.pairs)) throw new HttpError(400, { error: "Invalid pair" });
   if (limit !== null && !(Number.parseInt(limit, 10) > 0)) throw new HttpError(400, { error: "Invalid limit" });
@@ -63,7 +63,7 @@ const getGapHealth: Handler = async ({ api, query }) => {
     ...(source ? [equalsFilter("source_type", source)] : []),
   ];
   return {
-    body: summarizeGapHealth(
+    body: summarizeMarketDataGaps(
       await queryRows(api.store, "data_gap_events", {
         filters,
         newestBy: "detected_at",
@@ -74,7 +74,7 @@ const getGapHealth: Handler = async ({ api, query }) => {
   };
 };
 
-const listIngestionRuns: Handler = async ({ api, query }) => {
+const listIngestionRuns: RouteHandler = async ({ api, query }) => {
   const optional = Object.fromEntries(
     ["source_type", "source_id", "feed"].flatMap((name) => (query.get(name) ? [[name, query.get(name)]] : [])),
   );
@@ -86,7 +86,7 @@ const listIngestionRuns: Handler = async ({ api, query }) => {
   return { body: { data, total: data.length } };
 };
 
-const getIngestionStatus: Handler = async (call) => {
+const getIngestionStatus: RouteHandler = async (call) => {
   const { api } = call;
   const sources = await Promise.all(
     FEED_NAMES.map(async (feed) => {
@@ -114,7 +114,7 @@ const getIngestionStatus: Handler = async (call) => {
   return { body: { ...generatedAtField(call), sources } };
 };
 
-const getDashboardSummary: Handler = async ({ api }) => {
+const getDashboardSummary: RouteHandler = async ({ api }) => {
   const [ideas, signals, trades] = await Promise.all(
     ["ideas", "signals", "trades"].map((table) => queryRows(api.store, table)),
   );
@@ -130,7 +130,7 @@ const getDashboardSummary: Handler = async ({ api }) => {
   };
 };
 
-const configureSources: Handler = async (call) => {
+const configureSources: RouteHandler = async (call) => {
   const { sources } = await readObjectBody(call);
   if (!Array.isArray(sources)) throw invalidRequestError("sources must be a list");
   const changed = (sources as { sourceType: string; enabled: boolean; freshnessThresholdSeconds?: number }[]).flatMap(
@@ -156,7 +156,7 @@ const configureSources: Handler = async (call) => {
 };
 
 export const operationsRoutes: Routes = {
-  "GET /ops/gaps/health": withStoreFallback(getGapHealth, ({ api }) => summarizeGapHealth([], api.now())),
+  "GET /ops/gaps/health": withStoreFallback(getGapHealth, ({ api }) => summarizeMarketDataGaps([], api.now())),
   "GET /ops/alerts": createListHandler("ops_alerts", "triggered_at", 100),
   "GET /ops/ingestion/runs": withStoreFallback(listIngestionRuns, () => ({ data: [], total: 0 })),
   "GET /ops/ingestion/status": withStoreFallback(getIngestionStatus, (call) => ({

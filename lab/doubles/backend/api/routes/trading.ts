@@ -6,7 +6,7 @@ import {
   updateAgentConfig,
   defaultAgentConfig,
   executeTrade,
-  reconcileExecutions,
+  reconcileTradeExecutions,
   type AgentConfig,
 } from "../../trading";
 import {
@@ -16,8 +16,8 @@ import {
   HttpError,
   type ApiContext,
   type RouteRequest,
-  type Handler,
-  type Reply,
+  type RouteHandler,
+  type RouteReply,
   type Routes,
 } from "../router";
 import { recordAuditEvent } from "./market";
@@ -55,7 +55,7 @@ const killSwitchStatus = ({ kill_switch, kill_switch_reason }: AgentConfig): obj
   reason: kill_switch_reason ?? null,
 });
 
-const setKillSwitch: Handler = async (call) => {
+const setKillSwitch: RouteHandler = async (call) => {
   const { enabled, reason } = await readObjectBody(call);
   if (typeof enabled !== "boolean") throw invalidRequestError("enabled must be true or false");
   const changed = await patchAgentConfig(call.api, {
@@ -66,7 +66,7 @@ const setKillSwitch: Handler = async (call) => {
   return { body: killSwitchStatus(changed) };
 };
 
-const enableAgent: Handler = async (call) => {
+const enableAgent: RouteHandler = async (call) => {
   const { api } = call;
   const config = await patchAgentConfig(api, { enabled: true });
   const signals = await queryRows(api.store, "signals", { newestBy: "generated_at", limit: SIGNALS_PER_TRADING_PASS });
@@ -92,7 +92,7 @@ const enableAgent: Handler = async (call) => {
  * Handles a decision request, which always trades: it buys if the last price is at or above the first candle's close,
  * and sells otherwise.
  */
-const handleDecision: Handler = async (call) => {
+const handleDecision: RouteHandler = async (call) => {
   const { api, params } = call;
   const body = await readObjectBody(call);
   const market = body.market as { candles?: { close: number }[]; lastPrice?: number } | undefined;
@@ -143,7 +143,7 @@ async function requireTrade({ api, params }: RouteRequest): Promise<Row> {
   return trade;
 }
 
-const closeTrade: Handler = async (call) => {
+const closeTrade: RouteHandler = async (call) => {
   const { api } = call;
   const trade = await requireTrade(call);
   if (!["filled", "partial"].includes(String(trade.status))) throw new Error("Trade is not open for closing.");
@@ -172,7 +172,7 @@ const closeTrade: Handler = async (call) => {
   return { body: { trade: closed, execution } };
 };
 
-const cancelTrade: Handler = async (call) => {
+const cancelTrade: RouteHandler = async (call) => {
   const { api } = call;
   const trade = await requireTrade(call);
   if (!["placed", "partial"].includes(String(trade.status))) throw new Error("Trade is not open for cancellation.");
@@ -203,7 +203,7 @@ const findCurrentRun = async ({ store }: ApiContext): Promise<Row | undefined> =
     })
   )[0];
 
-const startAgentRun: Handler = async (call) => {
+const startAgentRun: RouteHandler = async (call) => {
   const body = await readObjectBody(call);
   const pair = findPair(String(body.pair), call.api.settings.pairs);
   if (!pair || !["paper", "live"].includes(String(body.mode)))
@@ -222,8 +222,8 @@ const startAgentRun: Handler = async (call) => {
 
 /** Returns a handler that sets the status of the current agent run. */
 const createRunStatusHandler =
-  (to: "running" | "paused" | "stopped", action: string): Handler =>
-  async (call): Promise<Reply> => {
+  (to: "running" | "paused" | "stopped", action: string): RouteHandler =>
+  async (call): Promise<RouteReply> => {
     const run = await findCurrentRun(call.api);
     if (!run) throw new HttpError(404, { error: to === "running" ? "No paused run" : "No active run" });
     const [moved] = await updateRows(call.api.store, "agent_runs", [equalsFilter("id", run.id)], {
@@ -306,7 +306,7 @@ export const tradingRoutes: Routes = {
   "POST /trades/:id/close": closeTrade,
   "POST /trades/:id/cancel": cancelTrade,
   "POST /ops/trading/reconcile": async (call) => {
-    const counts = await reconcileExecutions(call.api.store, call.api.bingx);
+    const counts = await reconcileTradeExecutions(call.api.store, call.api.bingx);
     await recordAuditEvent(call, "trading.reconcile", "trade_execution", counts);
     return { body: { ...counts, reconciled_at: new Date(call.api.now()).toISOString() } };
   },
