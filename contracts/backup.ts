@@ -36,7 +36,10 @@ export const STEPS_FOLDER = `${RUN_FOLDER}/steps`;
 
 /** Paths inside a base backup's restic snapshot. */
 export const BACKUP_PATHS = {
-  /** Physical base backup in plain format, with its WAL and backup_manifest; verified by pg_verifybackup before it was stored. */
+  /**
+   * Physical base backup in plain format, with its WAL and backup_manifest; verified by pg_verifybackup before it was
+   * stored.
+   */
   postgres: `${RUN_FOLDER}/postgres`,
   /** MinIO objects: one folder per bucket, with each object stored under its key. */
   objects: `${RUN_FOLDER}/objects`,

@@ -1,6 +1,7 @@
 /**
  * The app's environment variables, one record per line. Edit this file to add one (CONTRIBUTING.md, "Add a secret").
- * A variable is optional, has no default and is not a secret unless its record says so. `EnvEntry` documents the fields.
+ * A variable is optional, has no default and is not a secret unless its record says so. `EnvEntry` documents the
+ * fields.
  */
 import type { EnvEntry } from "./env";
 

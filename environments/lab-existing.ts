@@ -1,5 +1,6 @@
 /**
- * The lab before the platform: three machines with their own Consul and Nomad, no Vault, and a laptop as the legacy host.
+ * The lab before the platform: three machines with their own Consul and Nomad, no Vault, and a laptop as the legacy
+ * host.
  * `gvfx lab up` creates only these. The operator's environment file comes from `gvfx init`.
  */
 import { lab } from "./lab";

@@ -1,6 +1,7 @@
 /**
  * Online learning with the thresholds of the app's own deployment. Off by default: an environment that wants it spreads
- * this into `tuning.worker`, which runs the schedule, and into `tuning.api`, which shows the settings and starts manual runs.
+ * this into `tuning.worker`, which runs the schedule, and into `tuning.api`, which shows the settings and starts manual
+ * runs.
  */
 export const ONLINE_LEARNING = {
   RL_ONLINE_LEARNING_ENABLED: "true",

@@ -1,5 +1,6 @@
 /**
- * An example of production: three existing machines that run the Consul servers, no Vault, and a Mac as the legacy host.
+ * An example of production: three existing machines that run the Consul servers, no Vault, and a Mac as the legacy
+ * host.
  * Run `gvfx init`, which writes such a file for your machines, or replace every address, name and key here.
  * Fields that are left out have defaults: docs/reference/environment.md.
  */

@@ -42,7 +42,10 @@ const PUBLIC_ARGUMENT_HINTS = {
 
 /**
  * Returns the docker commands that build the images.
- * @param {{ source: string, tag: string, only?: string[], catalog?: { gold: string[], crypto: string[] }, apiBaseUrl?: string, platform?: string, prefix?: string, buildArgs?: Record<string, string> }} options
+ * @param {{
+ *   source: string, tag: string, only?: string[], catalog?: { gold: string[], crypto: string[] },
+ *   apiBaseUrl?: string, platform?: string, prefix?: string, buildArgs?: Record<string, string>
+ * }} options
  * @throws Error that lists every invalid option
  */
 export function dockerBuildCommands({
@@ -173,7 +176,8 @@ async function buildBasesWithCa(names, caFile, { buildArgs = {}, platform }, rep
 
 /**
  * Builds the images, one after the other, and returns their names.
- * @param {Parameters<typeof dockerBuildCommands>[0] & { caFile?: string, report?: (line: string) => void }} options `report` gets the builds' output
+ * @param {Parameters<typeof dockerBuildCommands>[0] & { caFile?: string, report?: (line: string) => void }} options
+ *   `report` gets the builds' output
  */
 export async function buildAppImages({ caFile, report = () => undefined, ...options }) {
   const only = options.only ?? Object.keys(APP_IMAGES);

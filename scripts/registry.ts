@@ -1,4 +1,6 @@
-/** The command registry. Only this file imports migration/: to retire it, delete that folder and the lines that name it. */
+/**
+ * The command registry. Only this file imports migration/: to retire it, delete that folder and the lines that name it.
+ */
 import { Command } from "commander";
 import type { Environment } from "../environments/schema";
 import { version } from "../package.json";

@@ -1,4 +1,7 @@
-/** The runtime bundles are built on demand and are never stale. Each test edits a copy, laid out as an installed package. */
+/**
+ * The runtime bundles are built on demand and are never stale. Each test edits a copy, laid out as an installed
+ * package.
+ */
 import { execFile } from "node:child_process";
 import {
   appendFileSync,

@@ -1,4 +1,7 @@
-/** Double of a Nomad agent that awaits adoption. Its responses have the layout and fields of Nomad 1.11.3's, cut to those that matter. */
+/**
+ * Double of a Nomad agent that awaits adoption. Its responses have the layout and fields of Nomad 1.11.3's, cut to
+ * those that matter.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";

@@ -1,6 +1,7 @@
 /**
  * Runs command lines (JSON, the first argument) with doubles for the network and for starting programs, and writes the
- * outcomes to a file. It is a process of its own, so that the doubles are never removed while a command is still running.
+ * outcomes to a file. It is a process of its own, so that the doubles are never removed while a command is still
+ * running.
  */
 import childProcess from "node:child_process";
 import dgram from "node:dgram";

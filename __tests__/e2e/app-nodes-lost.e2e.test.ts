@@ -1,4 +1,6 @@
-/** Loses the backup node and then the data node, with their disks, and recovers from S3: `npm run test:app-nodes-lost`. */
+/**
+ * Loses the backup node and then the data node, with their disks, and recovers from S3: `npm run test:app-nodes-lost`.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

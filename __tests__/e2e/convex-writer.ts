@@ -44,7 +44,10 @@ export async function readFile(storageId: string, url = convexOn(environment.dat
   return found === null ? undefined : (await request(`${url}${new URL(found).pathname}`)).text;
 }
 
-/** Writes one row after the other to a new table, until it is stopped or a write fails. So n restored rows are the first n. */
+/**
+ * Writes one row after the other to a new table, until it is stopped or a write fails. So n restored rows are the first
+ * n.
+ */
 export class ConvexWriter {
   readonly table = `writes_${Date.now()}`;
   readonly acknowledged: { at: number; file?: { storageId: string; content: string } }[] = [];

@@ -1,4 +1,6 @@
-/** Kills the data node five times under writes, at 1 GB. It stays down after the last, so this needs a lab of its own. */
+/**
+ * Kills the data node five times under writes, at 1 GB. It stays down after the last, so this needs a lab of its own.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import type { RestoreReport } from "../../scripts/data/restore/report";
 import { describeUnless } from "../systems/terraform/terraform";

@@ -37,7 +37,8 @@ async function addRows(): Promise<void> {
 }
 
 /**
- * Loads with the receiver stopped, and then breaks the WAL chain if the load has not. That must page, and start a base backup.
+ * Loads with the receiver stopped, and then breaks the WAL chain if the load has not. That must page, and start a base
+ * backup.
  * @returns once that backup is stored and the stream continues it
  */
 export async function growData(bytes: number): Promise<void> {

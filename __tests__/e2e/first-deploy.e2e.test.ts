@@ -1,6 +1,7 @@
 /**
- * A first deploy on blank nodes with Vault and separate Consul servers: a fresh checkout, and a hand-written environment
- * file. The machines are a lab's; nothing else of the lab is used. existing-machines.e2e.test.ts covers the other layout.
+ * A first deploy on blank nodes with Vault and separate Consul servers: a fresh checkout, and a hand-written
+ * environment file. The machines are a lab's; nothing else of the lab is used. existing-machines.e2e.test.ts covers the
+ * other layout.
  */
 import { spawn } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** A trading halt under continuous attempts to order, and the faults that it must survive. Works with the doubles and with the app. */
+/**
+ * A trading halt under continuous attempts to order, and the faults that it must survive. Works with the doubles and
+ * with the app.
+ */
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../contracts/services";
 import { HALTED_STATUS } from "../../contracts/trading";
@@ -108,7 +111,9 @@ export class HaltScenario {
     expect((await askApi("/agent/config", "PUT", { enabled: true, kill_switch: false })).status).toBe(HALTED_STATUS);
   }
 
-  /** Writes what the app's circuit breaker writes when it trips, and then when its cooldown of at least a minute ends. */
+  /**
+   * Writes what the app's circuit breaker writes when it trips, and then when its cooldown of at least a minute ends.
+   */
   async tripCircuitBreaker(): Promise<void> {
     await askApp(
       `UPDATE agent_configurations SET kill_switch = true, kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,

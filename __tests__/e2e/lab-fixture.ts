@@ -278,7 +278,10 @@ export async function askApp(sql: string): Promise<string[]> {
   return output.split("\n").filter(Boolean);
 }
 
-/** Waits for recovery: retries until the check passes. Never put a safety assertion in it, because a retry hides a violation. */
+/**
+ * Waits for recovery: retries until the check passes. Never put a safety assertion in it, because a retry hides a
+ * violation.
+ */
 export async function eventually(seconds: number, check: () => Promise<void> | void): Promise<void> {
   const deadline = Date.now() + seconds * 1000;
   for (;;) {

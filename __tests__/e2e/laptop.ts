@@ -1,4 +1,7 @@
-/** The lab's `operator` machine as an operator's laptop: a member of the tailnet with a fresh clone, Node, Terraform and credentials. */
+/**
+ * The lab's `operator` machine as an operator's laptop: a member of the tailnet with a fresh clone, Node, Terraform and
+ * credentials.
+ */
 import { dirname } from "node:path";
 import { containerName } from "../../constructs/lab/names";
 import { STACK_IDS } from "../../contracts/stacks";

@@ -1,5 +1,6 @@
 /**
- * The platform's life through the real CLI: deploy, data move, cutover, trading halts, outages, node loss, restore and rollback.
+ * The platform's life through the real CLI: deploy, data move, cutover, trading halts, outages, node loss, restore and
+ * rollback.
  * Run it with `npm run test:lifecycle`. Waits are for recovery only: each safety assertion is made once, on a record.
  */
 import { readFileSync, rmSync } from "node:fs";

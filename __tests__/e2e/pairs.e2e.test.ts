@@ -107,7 +107,10 @@ async function killSwitch(to?: boolean): Promise<unknown> {
   return (await fetch(`${api}/agent/config`, { headers })).json();
 }
 
-/** Waits until halfway between two passes of the worker's monitor, a minute apart: the guardian cannot see a second worker in phase. */
+/**
+ * Waits until halfway between two passes of the worker's monitor, a minute apart: the guardian cannot see a second
+ * worker in phase.
+ */
 async function awaitMonitorMidpoint(): Promise<void> {
   const headers = { authorization: `Bearer ${await apiToken()}` };
   await eventually(150, async () => {

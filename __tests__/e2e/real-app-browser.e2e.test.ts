@@ -1,6 +1,6 @@
 /**
- * The app's own dashboard and a foreign page in Chromium. Both use plain HTTP under names that are not loopback, because
- * a browser sends other headers to loopback. Runs when GVFX_APP_SOURCE names a checkout.
+ * The app's own dashboard and a foreign page in Chromium. Both use plain HTTP under names that are not loopback,
+ * because a browser sends other headers to loopback. Runs when GVFX_APP_SOURCE names a checkout.
  */
 import type { Browser, Page } from "playwright-core";
 import { kvPaths } from "../../contracts/kv";

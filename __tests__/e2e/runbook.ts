@@ -1,4 +1,7 @@
-/** Runs the commands of a runbook in the lab as an operator does: from the page's text, in a shell, with the page's tokens. */
+/**
+ * Runs the commands of a runbook in the lab as an operator does: from the page's text, in a shell, with the page's
+ * tokens.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, mkdirSync, readFileSync } from "node:fs";

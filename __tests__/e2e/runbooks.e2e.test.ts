@@ -76,7 +76,8 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
   });
 
   test("Vault is sealed: a lost worker is replaced only after the unseal", async () => {
-    // The lab's OpenBao unseals itself when it starts. Sealed by hand, it needs recovery keys, which it creates only once.
+    // The lab's OpenBao unseals itself when it starts. Sealed by hand, it needs recovery keys, which it creates only
+    // once.
     const created = await writeVault("sys/rotate/recovery/init", { secret_shares: 3, secret_threshold: 2 });
     const { keys } = (JSON.parse(created) as { data: { keys: string[] } }).data;
     expect(keys).toHaveLength(3);

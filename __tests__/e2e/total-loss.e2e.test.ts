@@ -1,6 +1,8 @@
 /**
- * A lost laptop, a lost secret store, and then the loss of everything but an S3 bucket and the kit: `npm run test:total-loss`.
- * Each laptop is a fresh clone of HEAD, and the commands are the runbooks'. With GVFX_E2E_KEEP and GVFX_E2E_REUSE, `-t` repeats a step.
+ * A lost laptop, a lost secret store, and then the loss of everything but an S3 bucket and the kit:
+ * `npm run test:total-loss`.
+ * Each laptop is a fresh clone of HEAD, and the commands are the runbooks'. With GVFX_E2E_KEEP and GVFX_E2E_REUSE, `-t`
+ * repeats a step.
  */
 import { existsSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

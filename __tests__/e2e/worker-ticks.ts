@@ -83,7 +83,10 @@ export class WorkerTicks {
   }
 }
 
-/** Runs `work`, and asserts that workers ticked meanwhile and never two at once. @param down a node that it powers off */
+/**
+ * Runs `work`, and asserts that workers ticked meanwhile and never two at once.
+ * @param down a node that it powers off
+ */
 export async function expectOneWorkerDuring(work: () => Promise<void>, down?: string): Promise<void> {
   const ticks = new WorkerTicks();
   try {

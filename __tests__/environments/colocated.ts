@@ -5,7 +5,9 @@ const { vault: _vault, ...withoutVault } = production;
 const { consulTag: _consul, vaultTag: _vaultTag, ...tailnet } = production.tailnet as Record<string, unknown>;
 const { vault: _snapshot, ...clusterSnapshots } = production.dataPlane.backup.clusterSnapshots;
 
-/** Three existing machines with their own Consul servers and Nomad cluster, no Vault, and a laptop as the legacy host. */
+/**
+ * Three existing machines with their own Consul servers and Nomad cluster, no Vault, and a laptop as the legacy host.
+ */
 export const colocated = {
   ...withoutVault,
   witness: {

@@ -1,4 +1,7 @@
-/** The jobs' own secret templates and ACL policies on a real Nomad. A shell that saves what it gets stands in for each container. */
+/**
+ * The jobs' own secret templates and ACL policies on a real Nomad. A shell that saves what it gets stands in for each
+ * container.
+ */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

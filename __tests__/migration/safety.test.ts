@@ -1,4 +1,7 @@
-/** The state that a finished, refused or failed migration command leaves, over the in-memory doubles. Transcripts hold only its wording. */
+/**
+ * The state that a finished, refused or failed migration command leaves, over the in-memory doubles. Transcripts hold
+ * only its wording.
+ */
 import { Operator as CutoverOperator } from "./cutover/operator";
 import { FakeWorld } from "./data-move/fake-world";
 import { moved, Operator } from "./data-move/operator";

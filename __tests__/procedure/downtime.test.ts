@@ -1,4 +1,6 @@
-/** Only a step that stops the worker or the data plane declares a downtime. Claim and restarter are recording doubles. */
+/**
+ * Only a step that stops the worker or the data plane declares a downtime. Claim and restarter are recording doubles.
+ */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { createDowntimeTracker } from "../../scripts/deploy/claim";

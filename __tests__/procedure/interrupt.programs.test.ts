@@ -1,4 +1,7 @@
-/** Any procedure, interrupted at any call, is ended by resume or undo and frees its locks. Real procedures and claims, on doubles. */
+/**
+ * Any procedure, interrupted at any call, is ended by resume or undo and frees its locks. Real procedures and claims,
+ * on doubles.
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { JOBS } from "../../contracts/services";
 import { silentProgress } from "../../scripts/command/progress";

@@ -1,6 +1,6 @@
 /**
- * Procedures that were killed under release 6530c7e resume, and can be undone. That release's code wrote the fixtures, on
- * its doubles; only the host name was replaced. Do not regenerate them with newer code.
+ * Procedures that were killed under release 6530c7e resume, and can be undone. That release's code wrote the fixtures,
+ * on its doubles; only the host name was replaced. Do not regenerate them with newer code.
  */
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

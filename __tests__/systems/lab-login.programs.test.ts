@@ -1,4 +1,7 @@
-/** Commands write the lab's key and CA files while their own ssh and Terraform processes, and other commands', read them. */
+/**
+ * Commands write the lab's key and CA files while their own ssh and Terraform processes, and other commands', read
+ * them.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** Tailscale SSH in check mode. The ssh program is a double that, like OpenSSH, prints a banner only from LogLevel INFO on. */
+/**
+ * Tailscale SSH in check mode. The ssh program is a double that, like OpenSSH, prints a banner only from LogLevel INFO
+ * on.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** `gvfx trading` with its real clients. Consul, the gateways and the APIs are doubles; the lifecycle test has a real cluster. */
+/**
+ * `gvfx trading` with its real clients. Consul, the gateways and the APIs are doubles; the lifecycle test has a real
+ * cluster.
+ */
 import { Command } from "commander";
 import { Duration } from "../../contracts/units";
 import { CIRCUIT_BREAKER_REASON, formatHaltRecord } from "../../runtime/guardian/halt-record";

@@ -201,7 +201,8 @@ export function cutoverOperatorRules(
  *
  * - Variables: it appends to its part of the ledger, reads that back after a write with an unknown outcome, and reads
  *   the backup status. `destroy` is not granted.
- * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying (docs/decisions/0017-failed-deployments.md).
+ * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying
+ *   (docs/decisions/0017-failed-deployments.md).
  *   A revert needs a temporary version tag and access to the job's host volume, and cannot register new content.
  * - `alloc-lifecycle` stops one replica of a service whose replicas all run on one node, so that Nomad places it on
  *   another.

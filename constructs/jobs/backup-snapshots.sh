@@ -128,7 +128,8 @@ retire_streams() {
 # link_time STREAM: prints the earliest time that can be restored from the new base backup plus the stream.
 #
 # The receiver reads a mark's time before its LSN, and the mirror took that time in a tick that began even earlier.
-# After a mark reaches the base backup's end LSN, only the third new time is therefore certain to be later than that end.
+# After a mark reaches the base backup's end LSN, only the third new time is therefore certain to be later than that
+# end.
 link_time() {
   start=$(sed -n 's/^START WAL LOCATION: \([^ ]*\) .*/\1/p' "$data/postgres/backup_label")
   [ "$(field systemIdentifier "$streams/$1/@@IDENTITY_FILE@@") $(field timeline "$streams/$1/@@IDENTITY_FILE@@")" = \

@@ -1,4 +1,7 @@
-/** `npm run contracts -- FILE [--check]`: imports the app's env contract into contracts/env-catalog.ts, or compares the two. */
+/**
+ * `npm run contracts -- FILE [--check]`: imports the app's env contract into contracts/env-catalog.ts, or compares the
+ * two.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";

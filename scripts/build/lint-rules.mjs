@@ -1,4 +1,7 @@
-/** Lint rules for the layers of scripts/ (docs/architecture.md). They resolve paths, which `no-restricted-imports` cannot. */
+/**
+ * Lint rules for the layers of scripts/ (docs/architecture.md). They resolve paths, which `no-restricted-imports`
+ * cannot.
+ */
 import { dirname, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 

@@ -28,7 +28,10 @@ export async function withInterruptSignal<T>(
   }
 }
 
-/** Treats a closed pipe (EPIPE, as after `head`) or terminal (EIO) as Ctrl-C, so that a failed write cannot skip the cleanup. */
+/**
+ * Treats a closed pipe (EPIPE, as after `head`) or terminal (EIO) as Ctrl-C, so that a failed write cannot skip the
+ * cleanup.
+ */
 export function tolerateClosedOutput(): void {
   for (const stream of [process.stdout, process.stderr])
     stream.on("error", (error: NodeJS.ErrnoException) => {

@@ -30,7 +30,10 @@ export interface DeployStacksOptions {
   readonly synthesize: (env: Environment) => Promise<SynthResult>;
   /** Describes the missing secrets that the jobs would wait for, one sentence per job. */
   readonly lackedSecrets: (env: Environment, jobs: readonly string[]) => Promise<readonly string[]>;
-  /** Describes what foundation does to an existing cluster, before the confirmation. Throws to refuse. @default nothing */
+  /**
+   * Describes what foundation does to an existing cluster, before the confirmation. Throws to refuse.
+   * @default nothing
+   */
   readonly reviewFoundation?: () => Promise<string | undefined>;
   /** Runs after the confirmation of a plan that creates a job with a data volume. @default nothing */
   readonly permitFirstBoot?: () => Promise<void>;

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-// Builds the lab's own images: the node, restic, Prometheus and the doubles. `node scripts/lab/images.mjs [name...]`, default all.
+// Builds the lab's own images: the node, restic, Prometheus and the doubles. `node scripts/lab/images.mjs [name...]`,
+// default all.
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";

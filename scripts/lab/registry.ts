@@ -1,4 +1,6 @@
-/** Copies the platform's images to the lab's registry, pins the digests that it reports, and has both nodes pull them. */
+/**
+ * Copies the platform's images to the lab's registry, pins the digests that it reports, and has both nodes pull them.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   imageReference,

@@ -1,4 +1,6 @@
-/** The connection settings that the Consul, Nomad and Vault CLIs read from environment variables, with the same meaning. */
+/**
+ * The connection settings that the Consul, Nomad and Vault CLIs read from environment variables, with the same meaning.
+ */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ProblemError } from "../../contracts/problem";

@@ -46,7 +46,10 @@ export class Unreachable extends Error {
   }
 }
 
-/** The response has an unexpected status or format. Its body is omitted by default: it may repeat a secret that was sent. */
+/**
+ * The response has an unexpected status or format. Its body is omitted by default: it may repeat a secret that was
+ * sent.
+ */
 export class UnexpectedResponse extends Error {
   /** @param explanation the server's own reason, where it is safe to show; it becomes the message */
   constructor(
@@ -209,7 +212,10 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
 }
 
 interface FailoverOptions extends RequestOptions {
-  /** Whether to try the next server despite this response. It is returned if no server gives a better one. @default never */
+  /**
+   * Whether to try the next server despite this response. It is returned if no server gives a better one.
+   * @default never
+   */
   readonly skip?: (response: HttpResponse) => boolean;
 }
 
@@ -243,8 +249,8 @@ export async function requestWithFailover(
 const HEDGE_AFTER = Duration.ms(300);
 
 /**
- * Like {@link requestWithFailover}, but for small reads: tries the next server after a short delay instead of waiting for a
- * timeout.
+ * Like {@link requestWithFailover}, but for small reads: tries the next server after a short delay instead of waiting
+ * for a timeout.
  */
 export async function requestHedged(
   system: string,

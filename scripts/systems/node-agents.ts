@@ -72,7 +72,8 @@ function agentQueryCommand(
     name === "consul"
       ? ["X-Consul-Token", "/v1/status/peers", consulHttp, consulHttps]
       : ["X-Nomad-Token", "/v1/nodes", nomadHttp, nomadHttp];
-  // Plain HTTP is allowed for the node's own agent, which is tried on loopback first: that request never leaves the node.
+  // Plain HTTP is allowed for the node's own agent, which is tried on loopback first: that request never leaves the
+  // node.
   const tlsOnly = name === "consul" && hosts[0] !== "127.0.0.1" && readBooleanVariable(variables, "CONSUL_HTTP_SSL");
   const urls = hosts.flatMap((host) => [...(tlsOnly ? [] : [`http://${host}:${http}`]), `https://${host}:${https}`]);
   return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");

@@ -1,4 +1,7 @@
-/** HTTPS_PROXY and NO_PROXY, read as Terraform reads them. The tailnet and loopback are never proxied: no proxy can reach them. */
+/**
+ * HTTPS_PROXY and NO_PROXY, read as Terraform reads them. The tailnet and loopback are never proxied: no proxy can
+ * reach them.
+ */
 import { BlockList, isIP } from "node:net";
 import { ProblemError } from "../../contracts/problem";
 import { TAILNET_CIDR } from "../../contracts/services";

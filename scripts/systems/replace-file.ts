@@ -1,4 +1,6 @@
-/** Replaces a file atomically: a concurrent reader sees the old or the new content, and a killed writer leaves the old. */
+/**
+ * Replaces a file atomically: a concurrent reader sees the old or the new content, and a killed writer leaves the old.
+ */
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 

@@ -165,7 +165,9 @@ export class VaultClient {
     return { ...data, path: data.path.replace(/\/$/, "") };
   }
 
-  /** The fields at a full path such as `team/kv/app`, in a KV mount of either version; undefined when nothing is there. */
+  /**
+   * The fields at a full path such as `team/kv/app`, in a KV mount of either version; undefined when nothing is there.
+   */
   async readFields(fullPath: string): Promise<Readonly<Record<string, string>> | undefined> {
     const mount = await this.mountOf(fullPath);
     if (!mount) throw new Error(`${this.address} has no mount that contains ${fullPath}, or the token may not read it`);

@@ -1,6 +1,8 @@
 /**
- * A double of the way the app's worker uses the ingest lock, on simulated time. Its scheduler ticks at a fixed interval.
- * A tick is dropped while a cycle runs or another process holds the lock; otherwise it holds the lock for a whole cycle.
+ * A double of the way the app's worker uses the ingest lock, on simulated time. Its scheduler ticks at a fixed
+ * interval.
+ * A tick is dropped while a cycle runs or another process holds the lock; otherwise it holds the lock for a whole
+ * cycle.
  */
 import type { Duration } from "../../../contracts/units";
 import type { MemoryStore } from "../../lab/convex/memory-store";

@@ -196,7 +196,8 @@ for (const [name, runtime] of [
         expect([new Set(link.requests), link.connections]).toEqual([new Set([`PUT /${MARKER_BUCKET}/marker`]), 0]);
       });
 
-      // The failure tests take seconds each, so they run on one runtime only: Bun, as in production, if it is installed.
+      // The failure tests take seconds each, so they run on one runtime only: Bun, as in production, if it is
+      // installed.
       if (runtime !== (isInstalled(BUN) ? BUN : process.execPath)) return;
 
       test("its access key can write only to the marker's bucket", async () => {

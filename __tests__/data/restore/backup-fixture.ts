@@ -1,4 +1,7 @@
-/** A real backup for tests: a real Postgres copied by pg_basebackup, objects, their manifests, and a real restic repository. */
+/**
+ * A real backup for tests: a real Postgres copied by pg_basebackup, objects, their manifests, and a real restic
+ * repository.
+ */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";

@@ -1,4 +1,6 @@
-/** Doubles of what `restic snapshots --json` and the listing script print. Times are minutes after 2026-11-26T00:00Z. */
+/**
+ * Doubles of what `restic snapshots --json` and the listing script print. Times are minutes after 2026-11-26T00:00Z.
+ */
 import { parseBackupListing, type BackupListing } from "../../../scripts/data/restore/points-listing";
 
 export const minute = (n: number): Date => new Date(Date.parse("2026-11-26T00:00:00Z") + n * 60_000);

@@ -1,4 +1,7 @@
-/** Point-in-time restores with a real Postgres, pg_receivewal and restic. Docker, MinIO's client, ssh and Nomad are doubles. */
+/**
+ * Point-in-time restores with a real Postgres, pg_receivewal and restic. Docker, MinIO's client, ssh and Nomad are
+ * doubles.
+ */
 import { Command } from "commander";
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -126,7 +129,10 @@ async function restore(...args: string[]): Promise<{ code: unknown; report: Rest
   return { code, report: JSON.parse(output.join("") || "{}") as RestoreReport, errors: errors.join("\n") };
 }
 
-/** Scans a copy of the stream's WAL. @param damage gets the paths of its segments since the base backup, oldest first */
+/**
+ * Scans a copy of the stream's WAL.
+ * @param damage gets the paths of its segments since the base backup, oldest first
+ */
 function scan(to: Date, damage: (segments: string[]) => void = () => {}, until = mark): WalReplayEnd {
   const [stream, pgdata] = [at("scan/stream"), at("scan/pgdata")];
   rmSync(at("scan"), { recursive: true, force: true });

@@ -1,4 +1,7 @@
-/** The `cloud` block that a stack gets, under the real Terraform: planned, deployed and read as gvfx does, with states in a double of HCP Terraform. */
+/**
+ * The `cloud` block that a stack gets, under the real Terraform: planned, deployed and read as gvfx does, with states
+ * in a double of HCP Terraform.
+ */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,5 +1,6 @@
 /**
- * Doubles of an operator's machines. Init's real scripts run in a local shell, with doubles of uname, ps, curl and /proc/meminfo.
+ * Doubles of an operator's machines. Init's real scripts run in a local shell, with doubles of uname, ps, curl and
+ * /proc/meminfo.
  * The answers are subsets of what Consul 1.21.4, Nomad 2.0.5 and Tailscale's ipnstate.Status give.
  */
 import { execFileSync } from "node:child_process";

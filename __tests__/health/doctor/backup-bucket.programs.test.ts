@@ -1,4 +1,7 @@
-/** The off-site bucket's check against the real MinIO, and its address against the real restic. The node is a local shell. */
+/**
+ * The off-site bucket's check against the real MinIO, and its address against the real restic. The node is a local
+ * shell.
+ */
 import { parseS3Repository } from "../../../contracts/s3-repository";
 import { checkBucket, planBucketCheck, type S3Key } from "../../../scripts/health/doctor/checks/backup-bucket";
 import type { Connection } from "../../../scripts/systems/connection";

@@ -1,4 +1,7 @@
-/** The real Consul, in a network namespace: a default server fails, and passes after exactly the commands that doctor prints. */
+/**
+ * The real Consul, in a network namespace: a default server fails, and passes after exactly the commands that doctor
+ * prints.
+ */
 import { execFile, spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

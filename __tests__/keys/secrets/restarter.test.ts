@@ -1,4 +1,6 @@
-/** Stopping an allocation, against a double of Nomad 2.0.5: it replaces that of a system job only at a later evaluation. */
+/**
+ * Stopping an allocation, against a double of Nomad 2.0.5: it replaces that of a system job only at a later evaluation.
+ */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";

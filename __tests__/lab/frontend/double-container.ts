@@ -36,7 +36,10 @@ export class DoubleContainers {
     await run(process.execPath, ["scripts/lab/images.mjs", ...doubles], { cwd: ROOT });
   }
 
-  /** Starts a double under its own name on the network, as a job does: with an init. Its ports are published on loopback. */
+  /**
+   * Starts a double under its own name on the network, as a job does: with an init. Its ports are published on
+   * loopback.
+   */
   async start(
     double: string,
     ports: readonly number[],

@@ -1,6 +1,6 @@
 /**
- * Runs the lease program of each earlier release against the current one, on a real Consul. They meet during an upgrade,
- * and on a legacy host that keeps an old copy of the program.
+ * Runs the lease program of each earlier release against the current one, on a real Consul. They meet during an
+ * upgrade, and on a legacy host that keeps an old copy of the program.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";

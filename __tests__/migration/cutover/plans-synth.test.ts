@@ -1,4 +1,7 @@
-/** The synth of the gate "deployed", with a double of Terraform. It runs under a lock that needs renewal every few seconds. */
+/**
+ * The synth of the gate "deployed", with a double of Terraform. It runs under a lock that needs renewal every few
+ * seconds.
+ */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,6 @@
-/** The watch over the world's double and its clock. `Operator` has a 2 min watch, no longer than the failover budget. */
+/**
+ * The watch over the world's double and its clock. `Operator` has a 2 min watch, no longer than the failover budget.
+ */
 import { LONGEST_GAP } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";

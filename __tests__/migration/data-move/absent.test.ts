@@ -17,7 +17,10 @@ const emptyExport =
   (w) =>
     (w[side].exportTo = async (file) => void w.disk.set(file, {}));
 
-/** The step before which the fault is planted, what is absent, the fault, the message, and the gate if it is a later step. */
+/**
+ * The step before which the fault is planted, what is absent, the fault, the message, and the gate if it is a later
+ * step.
+ */
 const ABSENT: readonly (readonly [Id, string, Plant, RegExp, Id?])[] = [
   ["preflight", "legacy's rows", (w) => (w.state.source.rows = {}), /has no rows: it is the wrong instance/],
   ["preflight", "the API", (w) => (w.state.running.api = false), /API is not running/],

@@ -1,4 +1,6 @@
-/** The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies. */
+/**
+ * The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies.
+ */
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Runs headscale for the lab's tailnet. headscale assigns addresses in join order, and reads changed ones only at startup.
+# Runs headscale for the lab's tailnet. headscale assigns addresses in join order, and reads changed ones only at
+# startup.
 # If a machine lacks its configured address, this script updates the database and restarts headscale, without
 # disrupting the tailnet.
 set -eu

@@ -42,7 +42,10 @@ export interface RestoreOperations {
   fetch(step: Extract<RestoreStep, { readonly kind: "fetch" }>, onBytes: (count: number) => void): Promise<void>;
   /** Reads and hashes everything that was restored, and compares it with the backup's manifests. */
   checkFiles(): Promise<FilesVerification>;
-  /** Verifies the stream up to the target time, and merges it into the base backup's files. @throws VerificationFailed */
+  /**
+   * Verifies the stream up to the target time, and merges it into the base backup's files.
+   * @throws VerificationFailed
+   */
   checkStream(base: FilesVerification): Promise<StreamVerification>;
   /**
    * Starts Postgres on the restored files, replays the WAL and reads every row.

@@ -46,7 +46,9 @@ export interface LegacyCheckoutFacts {
   readonly dataMove: NonNullable<EnvironmentFile["dataMove"]>;
 }
 
-/** Parses the output of `buildCheckoutInspectionScript`. Returns undefined if the folder is not a checkout of the app. */
+/**
+ * Parses the output of `buildCheckoutInspectionScript`. Returns undefined if the folder is not a checkout of the app.
+ */
 export function parseLegacyCheckoutFacts(lines: readonly string[]): LegacyCheckoutFacts | undefined {
   const value = (key: string): string | undefined => valuesForKey(lines, key)[0] || undefined;
   const [folder, repository, revision, schema] = ["folder", "repository", "revision", "schema"].map(value);

@@ -1,4 +1,7 @@
-/** Reads the market catalog that was built into the frontend. Its pages render in the browser, so their HTML names no pair. */
+/**
+ * Reads the market catalog that was built into the frontend. Its pages render in the browser, so their HTML names no
+ * pair.
+ */
 import type { MarketCatalog, Section } from "../../../contracts/markets";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
 

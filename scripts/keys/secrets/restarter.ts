@@ -30,7 +30,8 @@ export function createJobRestarter(connection: Connection): JobRestarter {
 
   const passing = (service: string) =>
     consul.serviceInstances(service, `Consul's health of ${service}`, { passing: true });
-  // Nomad does not replace a system job's stopped allocation. A later evaluation does, once the stop has been scheduled.
+  // Nomad does not replace a system job's stopped allocation. A later evaluation does, once the stop has been
+  // scheduled.
   const replaceStopped = async (job: string, allocation: string): Promise<void> => {
     await pollUntil(
       () => nomad.desiredAllocations(job),

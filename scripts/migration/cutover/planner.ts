@@ -51,7 +51,11 @@ export type PlanResult =
   | { readonly plan: Plan; /** Ids of completed steps, which the plan skips. */ readonly done: readonly string[] }
   | {
       readonly problems: readonly string[];
-      /** Whether the only problem is that the procedure has already finished, as when a run was killed after its last step. */ readonly atItsEnd: boolean;
+      /**
+       * Whether the only problem is that the procedure has already finished, as when a run was killed after its last
+       * step.
+       */
+      readonly atItsEnd: boolean;
     };
 
 /** Id of the step that undoes the data move. Only a rollback with `--data` includes it. */

@@ -37,7 +37,8 @@ export type JournalEntry = { readonly at: string } & (
       readonly event: "undo-done";
       readonly step: string;
       /** Set if the platform's Convex was unreachable, so the undo leaves its data in place. */ readonly left?: true;
-      /** A kill switch that an operator enabled as an emergency stop. The undo keeps it enabled. */ readonly killSwitch?: KillSwitch;
+      /** A kill switch that an operator enabled as an emergency stop. The undo keeps it enabled. */
+      readonly killSwitch?: KillSwitch;
     }
   | {
       readonly event: "undo-failed";

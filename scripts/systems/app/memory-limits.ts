@@ -2,7 +2,9 @@
 import { Size } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 
-/** The limits in the app's own Nomad jobs (deploy/nomad in its repository), in the order in which they get spare memory. */
+/**
+ * The limits in the app's own Nomad jobs (deploy/nomad in its repository), in the order in which they get spare memory.
+ */
 const APP_MEMORY_REQUIREMENTS = [
   { key: "api", neededMib: 4_096 },
   { key: "worker", neededMib: 1_536 },

@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Reports the legacy host's processes and free disk space. Runs in the app's checkout, after base-functions.sh and
-# process-functions.sh. buildHostInspectionScript in scripts.ts documents the output, and appends the calls to running and others.
+# process-functions.sh. buildHostInspectionScript in scripts.ts documents the output, and appends the calls to running
+# and others.
 # running WRITER PID_FILE: reports the PID file's process and its selected environment variables.
 running() {
   pid=$(pid_in "$2"); [ -n "$pid" ] || return 0

@@ -1,7 +1,8 @@
 # shellcheck shell=sh
 # Runs on the legacy host. Defines load_login_environment, which exports the variables that the user has in a terminal.
 # It starts an interactive login shell, because Homebrew's installer writes to .zprofile and Bun's to .zshrc, and falls
-# back to a non-interactive one. Only variables are imported, so startup files may print, read input or change directory.
+# back to a non-interactive one. Only variables are imported, so startup files may print, read input or change
+# directory.
 load_login_environment() {
   gvfx_exports=$(mktemp) || exit 1
   for gvfx_mode in '-l -i' -l; do

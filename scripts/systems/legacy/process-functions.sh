@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Functions that inspect processes on the legacy host; PROCESS_SHELL_FUNCTIONS in processes.ts documents them.
-# Linux and macOS both list processes with ps. For details, macOS uses `ps -E` and lsof. Linux uses /proc, which needs no
-# package and, unlike lsof, shows a container's connections.
+# Linux and macOS both list processes with ps. For details, macOS uses `ps -E` and lsof. Linux uses /proc, which needs
+# no package and, unlike lsof, shows a container's connections.
 #
 # Add /usr/sbin for lsof. Use the C locale, because BSD's sed and tr reject bytes that are invalid in the locale.
 export PATH="$PATH:/usr/sbin:/sbin" LC_ALL=C

@@ -52,7 +52,8 @@ gvfx_path=$(load_login_environment; printf %s "$PATH") || exit 1
 PATH=$gvfx_path:$PATH`;
 
 /**
- * Returns shell code that runs one of `legacy.commands` with the login shell's environment. Requires LOGIN_ENVIRONMENT_SCRIPT.
+ * Returns shell code that runs one of `legacy.commands` with the login shell's environment. Requires
+ * LOGIN_ENVIRONMENT_SCRIPT.
  */
 export const wrapInLoginEnvironment = (command: string): string =>
   `(load_login_environment; exec bash -c ${quoted(command)}) </dev/null`;

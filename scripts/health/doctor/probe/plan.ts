@@ -108,7 +108,10 @@ export function consulUsesTls(env: Environment): boolean {
   return env.consul.address.startsWith("https:");
 }
 
-/** Whether the node needs Consul's gossip key and CA: for the agent that foundation installs, or to pass them to a new witness. */
+/**
+ * Whether the node needs Consul's gossip key and CA: for the agent that foundation installs, or to pass them to a new
+ * witness.
+ */
 export function needsConsulFiles(env: Environment, node: ProbedNode): boolean {
   const onlySource = env.vultr.enabled && env.nodes.every(({ name }) => hasExistingConsul(env, name));
   return !hasExistingConsul(env, node.name) || (onlySource && node.name === env.nodes[0].name);

@@ -3,7 +3,8 @@
 # daemonize-backend.sh. The app's own script can only control all three backend processes together.
 #
 # If WORKER_LEASE_SETTINGS (the lease's settings file) is set in backend/.env or the environment, the worker runs under
-# worker-lease.mjs (WORKER_LEASE_PROGRAM). The pid file then holds that program's PID, and "stop" waits for both to exit.
+# worker-lease.mjs (WORKER_LEASE_PROGRAM). The pid file then holds that program's PID, and "stop" waits for both to
+# exit.
 set -euo pipefail
 
 ROOT_DIR="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"

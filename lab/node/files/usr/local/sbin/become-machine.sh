@@ -7,7 +7,8 @@ awk '$2 ~ "^/proc/" { print $2 }' /proc/self/mounts | sort -r | while read -r ma
 mount -o remount,rw /sys
 # Make the cgroup mounts writable. They contain only this container's cgroups.
 awk '$2 ~ "^/sys/fs/cgroup(/|$)" { print $2 }' /proc/self/mounts | while read -r mounted; do mount -o remount,rw,bind "$mounted"; done
-# With cgroup v1, all jobs together would get the CPU weight of one Nomad or Docker thread, and starve when those are busy.
+# With cgroup v1, all jobs together would get the CPU weight of one Nomad or Docker thread, and starve when those are
+# busy.
 # 8192 is the weight of eight threads. With cgroup v2, systemd groups each service's threads.
 if [ -e /sys/fs/cgroup/cpu/cpu.shares ]; then
   mkdir -p /sys/fs/cgroup/cpu/docker

@@ -12,7 +12,8 @@ PROCESSES="convex api worker rl-service frontend"
 say() { echo "legacy host double: $*"; }
 as_user() { runuser -l -s /bin/bash "$USER_NAME" -c "cd $CHECKOUT && $*"; }
 declare -A PID_FILES=([convex]=convex [api]=backend-api [worker]=backend-jobs [rl-service]=rl-service [frontend]=frontend)
-# Sets PID if the named process is running, and fails otherwise. Uses only builtins, because it runs five times a second.
+# Sets PID if the named process is running, and fails otherwise. Uses only builtins, because it runs five times a
+# second.
 pid_of() { local pid=; if read -r pid <"$CHECKOUT/.pids/${PID_FILES[$1]}.pid" && kill -0 "$pid"; then PID=$pid; else return 1; fi 2>/dev/null; }
 running() { local p; NOW=; for p in $PROCESSES; do if pid_of "$p"; then NOW+="$p "; fi; done; }
 
