@@ -24,7 +24,9 @@ give() {
   set -- "$1" "$2" 0 $TO
   while ! printf '%s\n' "$2" | remote "$4" "$5" "$6" 'umask 077; mkdir -p "$(dirname "$1")" && cat >"$1.new" && chmod 0640 "$1.new" && mv -f "$1.new" "$1"' "$1"; do
     if [ "$3" -ge 20 ]; then
-      echo "$4 does not accept $1 over SSH ($6, port $5), so its Consul agent cannot be set up. Check that the machine has joined the tailnet and that your key is among vultr.sshAuthorizedKeys. Then deploy foundation again"
+      echo "$4 does not accept $1 over SSH ($6, port $5), so its Consul agent cannot be set up. \
+Check that the machine has joined the tailnet and that your key is among vultr.sshAuthorizedKeys. \
+Then deploy foundation again"
       exit 1
     fi
     sleep 15

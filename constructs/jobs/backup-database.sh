@@ -34,7 +34,8 @@ tool=${tool##*) }
 tool=${tool%% *}
 # pg_basebackup cannot back up a server of a newer major version. Both should come from the same image.
 [ "${tool%%.*}" -ge "${server%%.*}" ] ||
-  fail "pg_basebackup $tool is older than the server ($server) and cannot back it up. Fix: give the Postgres and backup jobs the same image (images.lock.json, postgres), then deploy data-plane"
+  fail "pg_basebackup $tool is older than the server ($server) and cannot back it up. Fix: \
+give the Postgres and backup jobs the same image (images.lock.json, postgres), then deploy data-plane"
 run "Postgres did not report its system identifier" ask "IDENTIFY_SYSTEM" >"$steps/system"
 identity=$(head -n 1 "$steps/system")
 run "not enough disk space for a copy of Postgres" room "$data"

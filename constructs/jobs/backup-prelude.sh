@@ -34,6 +34,8 @@ free_mib() { df -Pk "$1" | awk 'NR == 2 { printf "%d", $4 / 1024 }'; }
 room() {
   free=$(free_mib "$1")
   [ "$free" -ge "$RESERVE_MIB" ] && return 0
-  echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
+  echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers \
+that share it. Fix: free disk space on this node (docs/guides/backup.md), \
+or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
   return 1
 }

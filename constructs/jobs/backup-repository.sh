@@ -177,7 +177,9 @@ copy() {
   : >"$steps/newest"
   : >"$steps/backlog"
   awk '!seen[$2 " " $3]++' "$steps/s3" "$steps/local" | newest_first | kept >"$steps/wanted" || return
-  awk -v steps="$steps" 'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" { bases++ } !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' "$steps/s3" "$steps/wanted"
+  awk -v steps="$steps" \
+    'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" { bases++ } !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' \
+    "$steps/s3" "$steps/wanted"
   copy_rows "$steps/newest" && cp "$steps/s3" "$steps/copied" && copy_rows "$steps/backlog"
 }
 
@@ -201,7 +203,9 @@ check() {
   elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] ||
     grep -q "already locked\|no space left" "$errors"; then
     warn check-failed "the repository could not be checked in this run, the next one tries again"
-    [ ! -e "$damaged" ] || echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
+    [ ! -e "$damaged" ] ||
+      echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; \
+keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
   else
     warn check-failed "part $part of 7 of the repository is damaged, so pruning is suspended: keep the volume as it is, and see docs/guides/backup.md"
     printf '%s\n' "$part" >"$damaged.new" && mv "$damaged.new" "$damaged"

@@ -23,7 +23,8 @@ function tag(prefix,   i) {
     for (t in tags) { if (tags[t] == "@@SNAPSHOT_TAG@@") kind = "base"; if (tags[t] == "@@STREAM_SNAPSHOT_TAG@@") kind = "stream" }
     if (kind == "") continue
     known = 1
-    row = tag(kind == "base" ? "@@RUN_PREFIX@@" : "@@BASE_PREFIX@@") " " tag("@@STREAM_PREFIX@@") " " tag("@@FROM_PREFIX@@") " " tag("@@UNTIL_PREFIX@@") " " tag("@@STARTED_PREFIX@@") " " tag("@@SYSTEM_PREFIX@@")
+    row = tag(kind == "base" ? "@@RUN_PREFIX@@" : "@@BASE_PREFIX@@") " " tag("@@STREAM_PREFIX@@") " " \
+      tag("@@FROM_PREFIX@@") " " tag("@@UNTIL_PREFIX@@") " " tag("@@STARTED_PREFIX@@") " " tag("@@SYSTEM_PREFIX@@")
     printf "%s %.6f %s %s %s\n", id, epoch(substr(text, 1, index(text, "\"") - 1)), kind, row, (known < total ? "pinned" : "-")
   }
 }

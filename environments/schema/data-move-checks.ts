@@ -26,7 +26,10 @@ export function validateDataMoveSettings({
   if (needed.isLongerThan(dataMove.stopGrace))
     findings.push({
       path: "dataMove.stopGrace",
-      message: `${dataMove.stopGrace} is shorter than the time that a worker under the lease may need to exit (lease.stopGrace ${lease.stopGrace} and ${STOP_TIME_AFTER_GRACE} for its last requests): it would be killed, and the lease would be free only after its TTL and lock-delay`,
+      message:
+        `${dataMove.stopGrace} is shorter than the time that a worker under the lease may need to exit ` +
+        `(lease.stopGrace ${lease.stopGrace} and ${STOP_TIME_AFTER_GRACE} for its last requests): ` +
+        "it would be killed, and the lease would be free only after its TTL and lock-delay",
       example: "40s",
     });
   return findings;

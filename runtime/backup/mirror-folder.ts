@@ -122,7 +122,9 @@ export class MirrorFolder {
     if (bavail * bsize - this.#pendingBytes - bytes >= this.reserveBytes) return;
     const mib = (n: number) => Math.floor(n / 2 ** 20);
     throw new Error(
-      `not enough disk space for the next object (${mib(bytes)} MiB): ${mib(bavail * bsize)} MiB are free on the backup volume, and ${mib(this.reserveBytes)} MiB are reserved for Nomad and Consul. Fix: free space on the backup node (docs/guides/backup.md)`,
+      `not enough disk space for the next object (${mib(bytes)} MiB): ${mib(bavail * bsize)} MiB are free on the ` +
+        `backup volume, and ${mib(this.reserveBytes)} MiB are reserved for Nomad and Consul. ` +
+        "Fix: free space on the backup node (docs/guides/backup.md)",
     );
   }
 

@@ -156,7 +156,9 @@ function requireFreeSpace(folder: string, bytes: number, reserve: number): void 
   if (free - bytes >= reserve) return;
   const mib = (n: number) => Math.floor(n / 2 ** 20);
   throw new Error(
-    `not enough disk space for the next objects (${mib(bytes)} MiB): ${mib(free)} MiB are free on the disk of Nomad's data folder, and ${mib(reserve)} MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give it a larger disk`,
+    `not enough disk space for the next objects (${mib(bytes)} MiB): ${mib(free)} MiB are free on the disk of ` +
+      `Nomad's data folder, and ${mib(reserve)} MiB are reserved for the Nomad and Consul servers that share it. ` +
+      "Fix: free disk space on this node (docs/guides/backup.md), or give it a larger disk",
   );
 }
 

@@ -81,7 +81,8 @@ export function computeRunOutcome(
     };
   const fallback =
     node === dataNode
-      ? `the run was on the data node, because ${backupNode} is unavailable: there is no continuous backup, and ${copies ? "only S3 holds a backup" : "no backup is"} outside ${dataNode}`
+      ? `the run was on the data node, because ${backupNode} is unavailable: there is no continuous backup, ` +
+        `and ${copies ? "only S3 holds a backup" : "no backup is"} outside ${dataNode}`
       : undefined;
   const warnings = [
     fallback,

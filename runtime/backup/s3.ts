@@ -156,7 +156,9 @@ export class S3Client {
               reject(
                 Object.assign(
                   new Error(
-                    `MinIO at ${this.endpoint} answered ${response.statusCode}${readXmlElement(xml, "Code") ? ` (${readXmlElement(xml, "Code")}: ${readXmlElement(xml, "Message") ?? ""})` : ""}`,
+                    `MinIO at ${this.endpoint} answered ` +
+                      `${response.statusCode}` +
+                      `${readXmlElement(xml, "Code") ? ` (${readXmlElement(xml, "Code")}: ${readXmlElement(xml, "Message") ?? ""})` : ""}`,
                   ),
                   { status: response.statusCode },
                 ),

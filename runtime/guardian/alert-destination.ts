@@ -83,7 +83,8 @@ export function resolveUrl(source: UrlSource, secrets: AlertSecrets): URL {
   const isPrivate = (Number(second) >= 64 && Number(second) <= 127) || url?.hostname === "127.0.0.1";
   if (url?.protocol === "https:" || (url?.protocol === "http:" && isPrivate)) return url;
   throw new Error(
-    `${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, so nothing can be sent there. Fix: gvfx secrets put ${source.secret} --overwrite`,
+    `${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, ` +
+      `so nothing can be sent there. Fix: gvfx secrets put ${source.secret} --overwrite`,
   );
 }
 

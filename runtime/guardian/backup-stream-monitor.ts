@@ -81,7 +81,9 @@ export class BackupStreamMonitor {
     const silence = Number.isFinite(silentMs)
       ? `has not reported for ${Math.floor(silentMs / 60_000)} min`
       : "has never reported";
-    const summary = `${job} ${silence}: if the data node is lost, so is everything written since the last backup run. See: nomad job status -namespace ${namespace} ${job}, and docs/guides/backup.md`;
+    const summary =
+      `${job} ${silence}: if the data node is lost, so is everything written since the last backup run. ` +
+      `See: nomad job status -namespace ${namespace} ${job}, and docs/guides/backup.md`;
     this.runtime.log("error", summary);
     this.alert("critical", summary, this.report);
   }

@@ -78,7 +78,9 @@ export class DuplicateWorkerGuard {
       this.halted = "yes";
       this.sendAlert(
         "critical",
-        `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} is on. Act now: ${which}; gvfx lease status shows it. The switch is kept on until the alert "One worker runs again".`,
+        `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} ` +
+          `is on. Act now: ${which}; gvfx lease status shows it. The switch is kept on until the alert "One worker ` +
+          `runs again".`,
         { owner, halted: agents.join(" ") },
       );
     } catch (error) {

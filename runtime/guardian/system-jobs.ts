@@ -192,7 +192,8 @@ export class SystemJobRescheduler {
       const what = `${id} is not running on ${placement.name}: ${describeMissingPlacement(placement)}, and Nomad does not reschedule system jobs`;
       this.log(
         refused ? "error" : "warning",
-        `${what}: ${refused ? `it could not be evaluated (${refused})` : "evaluated"}, attempt ${retry.tries}; the next in ${Math.round((retry.dueAt - now) / 1000)} s at the earliest`,
+        `${what}: ${refused ? `it could not be evaluated (${refused})` : "evaluated"}, attempt ${retry.tries}; ` +
+          `the next in ${Math.round((retry.dueAt - now) / 1000)} s at the earliest`,
       );
     }
   }
@@ -204,7 +205,9 @@ export class SystemJobRescheduler {
     const { namespace } = this.settings;
     const tried = retry.evaluationError
       ? `could not be evaluated in ${retry.tries} attempts (${retry.evaluationError}). Fix: nomad job eval -namespace ${namespace} -force-reschedule ${id}`
-      : `was evaluated ${retry.tries} times without success. See: nomad ${placement.allocation ? `alloc status -namespace ${namespace} ${placement.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
+      : `was evaluated ${retry.tries} times without success. ` +
+        "See: nomad " +
+        `${placement.allocation ? `alloc status -namespace ${namespace} ${placement.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
     const summary = `${id} is not running on ${placement.name}: ${describeMissingPlacement(placement)}; the job ${tried}`;
     this.log("error", summary);
     this.alert("critical", summary, {

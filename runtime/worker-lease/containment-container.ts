@@ -31,7 +31,9 @@ const POLL_INTERVAL_MS = 2;
 const SLOW_KILL_WARNING_MS = 500;
 
 const CONTAINER_FIX_MESSAGE =
-  "Nothing is started, since everything here would be killed with the worker. Run this program as the container's command, with an init (Nomad: init = true, Docker: --init) and a PID namespace of its own (no pid_mode).";
+  "Nothing is started, since everything here would be killed with the worker. " +
+  "Run this program as the container's command, with an init (Nomad: init = true, Docker: " +
+  "--init) and a PID namespace of its own (no pid_mode).";
 
 /** Returns all live processes except the init and this program. */
 const listOtherProcesses = () => listProcesses().filter((p) => p.pid !== 1 && p.pid !== process.pid && isAlive(p));

@@ -43,7 +43,9 @@ export function findUnshareCommand({
   const [setpriv, unshare] = [tool("setpriv"), tool("unshare")];
   if (!setpriv || !unshare)
     return {
-      problem: `${[setpriv ? "" : "setpriv", unshare ? "" : "unshare"].filter(Boolean).join(" and ")} not found. Without them the worker could outlive this program. Install ${UTIL_LINUX_REQUIREMENT}`,
+      problem:
+        `${[setpriv ? "" : "setpriv", unshare ? "" : "unshare"].filter(Boolean).join(" and ")} not found. ` +
+        `Without them the worker could outlive this program. Install ${UTIL_LINUX_REQUIREMENT}`,
     };
   // Root first tries without a user namespace, which would prevent switching users. In a container, root may need one.
   const users = [...(root ? [[]] : []), ["--user", "--map-current-user"]];
@@ -94,6 +96,8 @@ export function findUnshareCommand({
         ]),
   ];
   return {
-    problem: `no PID namespace can be created for the worker (${lastError}). Nothing is started, since what it starts could outlive this program. Fix one:\n${fixes.map((fix) => `  - ${fix}`).join("\n")}`,
+    problem:
+      `no PID namespace can be created for the worker (${lastError}). Nothing is started, ` +
+      `since what it starts could outlive this program. Fix one:\n${fixes.map((fix) => `  - ${fix}`).join("\n")}`,
   };
 }

@@ -57,7 +57,10 @@ export class Fence {
   /** Returns why the fence cannot work here and how to fix that, or undefined if it works. */
   problem(): string | undefined {
     if (/\s/.test(this.program))
-      return `the path of this program has a space (${this.program}), which BUN_OPTIONS cannot hold, so the worker would run without its fence. Move the program, or set fence to "none" and take the risk`;
+      return (
+        `the path of this program has a space (${this.program}), which BUN_OPTIONS cannot hold, ` +
+        `so the worker would run without its fence. Move the program, or set fence to "none" and take the risk`
+      );
     try {
       if (Number.isFinite(this.boot())) return undefined;
     } catch {
@@ -105,7 +108,8 @@ export class Fence {
       () =>
         isCurrentWorker() &&
         onArmingTimeout(
-          `its fence was not armed within ${ARMING_TIMEOUT_MS / 1000} s: the worker's runtime did not load it. Bun 1.2.21 and later do; run the worker on it, or set fence to "none" and take the risk`,
+          `its fence was not armed within ${ARMING_TIMEOUT_MS / 1000} s: the worker's runtime did not load it. ` +
+            `Bun 1.2.21 and later do; run the worker on it, or set fence to "none" and take the risk`,
         ),
       ARMING_TIMEOUT_MS,
     );

@@ -259,7 +259,8 @@ export class LeaseLoop {
     this.log(
       "error",
       "internal-error",
-      `internal error in the lease program: ${describeError(error)}. Everything that was started is killed; the lease is free once its session and the lock-delay expire. Report it with this line`,
+      `internal error in the lease program: ${describeError(error)}. Everything that was started is killed; ` +
+        "the lease is free once its session and the lock-delay expire. Report it with this line",
       { stack },
     );
     try {

@@ -147,7 +147,7 @@ const CHECKS: Readonly<Record<string, SettingCheck>> = {
   "timing.renewEveryMs": millisecondsCheck("the lease is renewed this often", 1_000),
   "timing.requestTimeoutMs": millisecondsCheck("a request to Consul times out after this long", 3_000),
   "timing.terminateAfterMs": millisecondsCheck(
-    "the worker is told to stop this long after the last renewal was sent",
+    "the worker is sent SIGTERM this long after the last renewal was sent",
     8_000,
   ),
   "timing.killAfterMs": millisecondsCheck("everything is killed this long after the last renewal was sent", 9_000),
@@ -173,7 +173,7 @@ const TIMING_INEQUALITIES: readonly { rule: string; why: string; holds: (timing:
   },
   {
     rule: "terminateAfterMs < killAfterMs",
-    why: "the worker is told to stop before it is killed",
+    why: "the worker is sent SIGTERM before it is killed",
     holds: (t) => t.terminateAfterMs < t.killAfterMs,
   },
   {

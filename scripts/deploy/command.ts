@@ -91,7 +91,8 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
             );
           if (dotenv !== undefined && names.length > 0)
             throw new Error(
-              `--dotenv applies only to a first deploy of all stacks, so nothing was deployed.\nFix: name no stack, or run ${gvfxInvocation(env.name)} secrets init --dotenv ${dotenv}`,
+              "--dotenv applies only to a first deploy of all stacks, so nothing was deployed.\n" +
+                `Fix: name no stack, or run ${gvfxInvocation(env.name)} secrets init --dotenv ${dotenv}`,
             );
           const silent = yes || reviewed !== undefined;
           if (!silent && !ask)

@@ -42,7 +42,10 @@ export function workerPolicyOfTickFile(path: string): WorkerJobPolicy | undefine
 export class HeartbeatTickStore {
   private readonly files = new Map<string, TickFile>();
   /** Invalid lines by file, and how many of them have already been reported. */
-  private readonly unreadable = new Map<string, { readonly lines: readonly string[]; readonly told: number }>();
+  private readonly unreadable = new Map<
+    string,
+    { readonly lines: readonly string[]; readonly reportedCount: number }
+  >();
 
   /** Parses and stores complete lines that were appended to a tick file. */
   append(node: string, path: string, text: string): void {
@@ -54,8 +57,8 @@ export class HeartbeatTickStore {
     file.ticks.push(...ticks);
     this.files.set(key, file);
     if (unreadable.length === 0) return;
-    const { lines, told } = this.unreadable.get(key) ?? { lines: [], told: 0 };
-    this.unreadable.set(key, { lines: [...lines, ...unreadable], told });
+    const { lines, reportedCount } = this.unreadable.get(key) ?? { lines: [], reportedCount: 0 };
+    this.unreadable.set(key, { lines: [...lines, ...unreadable], reportedCount });
   }
 
   /**
@@ -64,8 +67,10 @@ export class HeartbeatTickStore {
    * @throws Error naming the files with more, since those lines could hide a running worker; each line is reported once
    */
   checkReadable(): void {
-    const bad = [...this.unreadable].filter(([, { lines, told }]) => lines.length > Math.max(1, told));
-    for (const [key, { lines }] of bad) this.unreadable.set(key, { lines, told: lines.length });
+    const bad = [...this.unreadable].filter(
+      ([, { lines, reportedCount }]) => lines.length > Math.max(1, reportedCount),
+    );
+    for (const [key, { lines }] of bad) this.unreadable.set(key, { lines, reportedCount: lines.length });
     if (bad.length > 0)
       throw new Error(
         `lines that are not ticks obscure when a worker ran: ${bad.map(([key, { lines }]) => `${lines.length} in ${key}, the last one "${lines[lines.length - 1].slice(0, 80)}"`).join("; ")}; what writes there besides the worker's double?`,

@@ -202,7 +202,9 @@ function judgeHeldLease(
   }
   return {
     verdict: "held",
-    runs: `${name} holds the lease (session ${session}); the worker's state is unknown: ${explainUnknownWorkerState(seen, side)}. If the worker is down, ${describeSessionExpiry(seen)}`,
+    runs:
+      `${name} holds the lease (session ${session}); the worker's state is unknown: ` +
+      `${explainUnknownWorkerState(seen, side)}. If the worker is down, ${describeSessionExpiry(seen)}`,
     next: [],
   };
 }

@@ -111,7 +111,8 @@ export function formatHandoverResult(result: HandoverResult, to: CutoverSide, co
         : "Interrupted; nothing was changed.";
     case "not-taken":
       return [
-        `${workerLabel(to)} has not acquired the lease within ${formatElapsed(result.waitedMs)}. The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}; it is not reverted automatically.`,
+        `${workerLabel(to)} has not acquired the lease within ${formatElapsed(result.waitedMs)}. ` +
+          `The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}; it is not reverted automatically.`,
         ...(result.status ? [`  may run  ${result.status.mayRun}`, `  runs     ${result.status.runs}`] : []),
         ...(result.lastError ? [`  the last Consul query failed: ${result.lastError.message}`] : []),
         ...(result.status?.next ?? []).map((line) => `  ${line}`),

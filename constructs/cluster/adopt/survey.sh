@@ -40,7 +40,8 @@ survey_agent() {
   [ "$(setting 'ACL\.Enabled')" != true ] || refuse_acls
   [ "$(setting 'TLSConfig\.EnableRPC')" != true ] || refuse_tls
   if setting 'Vaults\.[0-9]*\.Enabled' | grep -qx true || [ -n "$(setting 'Consuls\.[0-9]*\.ServiceIdentity\.[A-Za-z.0-9]*')" ]; then
-    problem "its jobs log in to Vault or Consul with workload identities, which would fail once Nomad's keys are served over TLS" "Use other machines, or remove the vault block and the Consul identities from its configuration"
+    problem "its jobs log in to Vault or Consul with workload identities, which would fail once Nomad's keys are served over TLS" \
+      "Use other machines, or remove the vault block and the Consul identities from its configuration"
   fi
   pool=$(setting 'Client\.NodePool')
   [ "$runs_jobs" = no ] || [ -z "$pool" ] || [ "$pool" = default ] ||
@@ -53,14 +54,18 @@ survey_agent() {
   done
 }
 
-refuse_acls() { problem "its Nomad has ACLs enabled, and adoption cannot take over existing tokens" "Use other machines, or set acl.enabled = false on all servers and restart them"; }
+refuse_acls() {
+  problem "its Nomad has ACLs enabled, and adoption cannot take over existing tokens" \
+    "Use other machines, or set acl.enabled = false on all servers and restart them"
+}
 refuse_tls() { problem "its Nomad uses TLS, and adoption would replace the CA that its clients trust" "Use other machines, or turn TLS off on all agents first"; }
 
 survey_servers() {
   peers=$(api '/v1/status/peers?stale' | tr -d '[]"' | tr ',' '\n' | sort | xargs)
   expected=$(for peer in $server_addresses; do echo "$peer:@@RPC_PORT@@"; done | sort | xargs)
   if [ "$peers" != "$expected" ]; then
-    problem "its Raft peers are [$peers], not [$expected]" "Make exactly these three machines the servers, each advertising its tailnet address (advertise block; nomad operator raft list-peers)"
+    problem "its Raft peers are [$peers], not [$expected]" \
+      "Make exactly these three machines the servers, each advertising its tailnet address (advertise block; nomad operator raft list-peers)"
   elif ! api /v1/operator/autopilot/health --output /dev/null; then
     problem "the cluster is not healthy" "Bring all three servers back first (nomad operator autopilot health)"
   fi
@@ -110,7 +115,8 @@ survey_jobs() {
     case $spec in *'"Consul":{'* | *'"Provider":"consul"'*) note "$space/$job uses Consul, and will do so with tokens that foundation creates" ;; esac
     if [ "$(former_name)" != "$node" ] && printf '%s\n' "$spec" | grep -qF '"LTarget":"$''{node.unique.name}"'; then
       [ "$(setting 'Client\.Enabled')" != true ] ||
-        problem "job $space/$job selects nodes by name, and $(former_name) would be renamed to $node" "Name the node $(former_name) in the environment file and in Consul, or change the job's constraint"
+        problem "job $space/$job selects nodes by name, and $(former_name) would be renamed to $node" \
+          "Name the node $(former_name) in the environment file and in Consul, or change the job's constraint"
     fi
   done
 }

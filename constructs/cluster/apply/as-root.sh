@@ -16,6 +16,10 @@ fail() {
 }
 
 if [ "$(id -u)" -ne 0 ]; then
-  sudo -n true 2>/dev/null || fail "$(id -un) may not use sudo without a password, so nothing was changed: the agents are services of the system. On the node, as root: echo '$(id -un) ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx. Then deploy foundation again"
+  sudo -n true 2>/dev/null ||
+    fail "$(id -un) may not use sudo without a password, so nothing was changed: \
+the agents are services of the system. On the node, as root: \
+echo '$(id -un) ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx. \
+Then deploy foundation again"
   exec sudo -n /bin/sh "$0"
 fi

@@ -22,7 +22,9 @@ program_ready() {
   sum=$(sha256sum "$archive" | cut -d ' ' -f 1)
   if [ "$sum" != "$4" ]; then
     rm -f "$archive"
-    fail "the archive of $1 $2 has SHA-256 $sum instead of $4, so it is not the program that was pinned; it was deleted and nothing was changed. Compare versions.$1 in the environment file with the publisher's SHA256SUMS (from $3), and deploy again."
+    fail "the archive of $1 $2 has SHA-256 $sum instead of $4, so it is not the program that was pinned; \
+it was deleted and nothing was changed. Compare versions.$1 in the environment file with the publisher's SHA256SUMS \
+(from $3), and deploy again."
   fi
   command -v unzip >/dev/null 2>&1 || fail "unzip is missing, so $1 cannot be unpacked; nothing was changed. On the node: apt-get install -y unzip; then deploy again."
   unzip -q -o "$archive" "$1" -d "$work" || fail "the archive $archive has no program $1 in it; nothing was changed. Correct versions.$1.url in the environment file."

@@ -79,7 +79,11 @@ await_spare() {
     problem=$(shortage)
     [ -n "$problem" ] || return 0
     [ "$(date +%s)" -lt "$deadline" ] ||
-      fail "not restarted, because for $peer_wait s: $problem. Without this server too the cluster could have no quorum and would stop. The old configuration keeps running here, and no further node was touched. On a server that is not healthy: systemctl status nomad; journalctl -u nomad -n 50; and when it is stopped: systemctl start nomad. To deliver the bundle to a reinstalled server: terraform -chdir=cdktf.out/stacks/foundation apply -replace=<its start step, see: terraform state list | grep start>. Then deploy foundation again"
+      fail "not restarted, because for $peer_wait s: $problem. Without this server too the cluster could have no \
+quorum and would stop. The old configuration keeps running here, and no further node was touched. \
+On a server that is not healthy: systemctl status nomad; journalctl -u nomad -n 50; and when it is stopped: \
+systemctl start nomad. To deliver the bundle to a reinstalled server: terraform -chdir=cdktf.out/stacks/foundation \
+apply -replace=<its start step, see: terraform state list | grep start>. Then deploy foundation again"
     notice "waits: $problem"
     sleep "$poll"
   done
@@ -89,9 +93,13 @@ await_spare() {
 await_answer() {
   deadline=$(($(date +%s) + answer_wait))
   until get --output /dev/null "https://$address:$http_port/v1/status/peers?stale"; do
-    systemctl is-active --quiet nomad || fail "Nomad stopped right after it started; no further node was touched. On this node: journalctl -u nomad -n 50. Then deploy foundation again"
+    systemctl is-active --quiet nomad ||
+      fail "Nomad stopped right after it started; no further node was touched. On this node: \
+journalctl -u nomad -n 50. Then deploy foundation again"
     [ "$(date +%s)" -lt "$deadline" ] ||
-      fail "Nomad runs, but for $answer_wait s it has not answered on https://$address:$http_port; no further node was touched. On this node: journalctl -u nomad -n 50. Usual causes: another program has the port, or the certificate lacks $address. Then deploy foundation again"
+      fail "Nomad runs, but for $answer_wait s it has not answered on https://$address:$http_port; \
+no further node was touched. On this node: journalctl -u nomad -n 50. Usual causes: another program has the port, \
+or the certificate lacks $address. Then deploy foundation again"
     sleep "$poll"
   done
 }
@@ -110,7 +118,9 @@ await_whole() {
     else
       since=
       [ "$now" -lt "$deadline" ] ||
-        fail "for $settle_wait s: $problem. No further node was touched. On this node: journalctl -u nomad -n 50; nomad server members (with NOMAD_ADDR=https://$address:$http_port NOMAD_CACERT=$ca_file and an operator's token). Remove a permanently lost server with: nomad operator raft remove-peer -peer-id=<id>. Then deploy foundation again"
+        fail "for $settle_wait s: $problem. No further node was touched. On this node: journalctl -u nomad -n 50; \
+nomad server members (with NOMAD_ADDR=https://$address:$http_port NOMAD_CACERT=$ca_file and an operator's token). \
+Remove a permanently lost server with: nomad operator raft remove-peer -peer-id=<id>. Then deploy foundation again"
       notice "waits: $problem"
     fi
     sleep "$poll"
@@ -124,7 +134,10 @@ await_registered() {
   until sed -n 's/.*"token": "\([^"]*\)".*/header = "X-Consul-Token: \1"/p' "$nomad_secrets" |
     curl --silent --fail --max-time 4 --noproxy '*' --output /dev/null --config - "http://127.0.0.1:$consul_http_port/v1/agent/health/service/name/$nomad_service" 2>/dev/null; do
     [ "$(date +%s)" -lt "$deadline" ] ||
-      fail "for $consul_wait s Consul has not counted this Nomad server as healthy, so Vault and Consul could not fetch the keys of workload identities. No further node was touched. On this node: journalctl -u consul -n 50; journalctl -u nomad -n 50. Usual cause: the Consul token of the node's Nomad agent was deleted. Then deploy foundation again"
+      fail "for $consul_wait s Consul has not counted this Nomad server as healthy, \
+so Vault and Consul could not fetch the keys of workload identities. No further node was touched. On this node: \
+journalctl -u consul -n 50; journalctl -u nomad -n 50. Usual cause: the Consul token of the node's Nomad agent was \
+deleted. Then deploy foundation again"
     notice "waits for Consul to find Nomad healthy"
     sleep "$poll"
   done

@@ -47,7 +47,9 @@ export function renderContractsPage(env: Environment): string {
     "|---|---|---|---|",
     ...Object.values(JOBS).map(
       (job) =>
-        `| \`${job}\` | ${formatCodeList(servicesOf(job))} | ${SECRETS.some(({ readers }) => readers.includes(job)) ? `\`${vaultRole(namespace, job)}\`` : ""} | ${VOLUME_JOBS.includes(job) ? `\`${hostVolume(job)}\`` : ""} |`,
+        `| \`${job}\` | ${formatCodeList(servicesOf(job))} | ` +
+        `${SECRETS.some(({ readers }) => readers.includes(job)) ? `\`${vaultRole(namespace, job)}\`` : ""} | ` +
+        `${VOLUME_JOBS.includes(job) ? `\`${hostVolume(job)}\`` : ""} |`,
     ),
     "",
     "## Endpoints",
@@ -118,7 +120,9 @@ export function renderContractsPage(env: Environment): string {
     `|---|---|---|${APP_SERVICES.map(() => "---|").join("")}`,
     ...ENV_CONTRACT.map(
       (entry) =>
-        `| \`${entry.key}\`${entry.required ? ", required" : ""} | ${entry.kind}${entry.secret ? ", secret" : ""} | ${entry.default === null || entry.default === "" ? "" : `\`${escapeTableCell(entry.default)}\``} | ${APP_SERVICES.map((service) => formatValueSource(specs.get(service)![entry.key], entry.services.includes(service))).join(" | ")} |`,
+        `| \`${entry.key}\`${entry.required ? ", required" : ""} | ${entry.kind}${entry.secret ? ", secret" : ""} ` +
+        `| ${entry.default === null || entry.default === "" ? "" : `\`${escapeTableCell(entry.default)}\``} | ` +
+        `${APP_SERVICES.map((service) => formatValueSource(specs.get(service)![entry.key], entry.services.includes(service))).join(" | ")} |`,
     ),
     "",
     "Generated from `contracts/` by `npm run docs`.",

@@ -60,10 +60,14 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
         actions: [
           "Power the other two off, or they could form a second cluster. " +
             "If they were Consul servers, make the survivor Consul's only voter first. As root, with Consul's data_dir for DATA_DIR and the node's tailnet address for ADDRESS: " +
-            `${inlineCode("systemctl stop consul")}, ${inlineCode(writePeersCommand("DATA_DIR", CLUSTER_PORTS.consulRpc))}, ${inlineCode("chown consul DATA_DIR/raft/peers.json")}, ${inlineCode("systemctl start consul")}. ` +
+            `${inlineCode("systemctl stop consul")}, ` +
+            `${inlineCode(writePeersCommand("DATA_DIR", CLUSTER_PORTS.consulRpc))}, ` +
+            `${inlineCode("chown consul DATA_DIR/raft/peers.json")}, ${inlineCode("systemctl start consul")}. ` +
             `The survivor may lack the last writes: check the worker's owner with ${inlineCode("consul kv get -recurse " + env.nomad.namespace + "/")}.`,
           `On the survivor as root, with its tailnet address for ADDRESS: ` +
-            `${inlineCode("systemctl stop nomad")}, ${inlineCode(writePeersCommand(`${env.nomad.dataDir}/server`, CLUSTER_PORTS.nomadRpc))}, ${inlineCode("systemctl start nomad")}.`,
+            `${inlineCode("systemctl stop nomad")}, ` +
+            `${inlineCode(writePeersCommand(`${env.nomad.dataDir}/server`, CLUSTER_PORTS.nomadRpc))}, ` +
+            `${inlineCode("systemctl start nomad")}.`,
           "Point `NOMAD_ADDR` and `nomad.address` at the survivor, and `CONSUL_HTTP_ADDR` and `consul.address` if they name a lost machine.",
           "If the survivor is the witness, continue with [app-nodes-lost.md](app-nodes-lost.md). " +
             "Otherwise, once it leads, [replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy, which waits for three servers.",

@@ -46,7 +46,8 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
           firstDeployCredentialsInstruction(gvfx),
           keepWorkerStoppedInstruction(env),
           `Synthesize foundation: ${inlineCode(`${gvfx} diff foundation`)}. Its plan fails, because Nomad is down.`,
-          `Install the nodes, with the old management token: ${inlineCode(`${terraformCommandForStack(env, "foundation")} apply -target=${ACL_BOOTSTRAP_ADDRESS} -replace=${ACL_BOOTSTRAP_ADDRESS}`)}.`,
+          "Install the nodes, with the old management token: " +
+            `${inlineCode(`${terraformCommandForStack(env, "foundation")} apply -target=${ACL_BOOTSTRAP_ADDRESS} -replace=${ACL_BOOTSTRAP_ADDRESS}`)}.`,
           `Recreate the namespace, tokens and identities: ${inlineCode(`${gvfx} deploy foundation`)}.`,
         ],
         proves: "Nomad runs on the new machines",

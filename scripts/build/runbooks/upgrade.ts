@@ -71,7 +71,8 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
         otherwise: [
           "If the deploy stops at a node, later nodes are untouched and the other two keep the quorum. Fix the reported error, and deploy again.",
           "If the new version does not start, revert it in the environment file. " +
-            `On the failed node, run ${inlineCode("nomad node drain -enable -self")} if it runs jobs, then ${inlineCode("systemctl stop nomad")} and ${inlineCode(`rm -r ${env.nomad.dataDir}`)}. ` +
+            `On the failed node, run ${inlineCode("nomad node drain -enable -self")} if it runs jobs, ` +
+            `then ${inlineCode("systemctl stop nomad")} and ${inlineCode(`rm -r ${env.nomad.dataDir}`)}. ` +
             "Deploy again: it joins as a new server. " +
             "**Do this on one node only:** without Vault, that directory holds the secrets. On an adopted cluster, first check that it holds no volume and no Consul data.",
           "Once all three are upgraded, a rollback means restoring the snapshot on an [empty cluster](nomad-servers-lost.md).",

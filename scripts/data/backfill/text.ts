@@ -29,8 +29,11 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
   const notPassed = cells.filter(({ verdict }) => verdict !== "pass");
   const count = (verdict: CoverageVerdict): number => cells.filter((cell) => cell.verdict === verdict).length;
   return [
-    `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ${report.at}, by ${report.side}'s ${describeMarketDataStore(report.convex)}`,
-    `Counted: candles (${settings.intervals.join(", ")}) and funding rates of the last ${formatTimeSpan(settings.history.milliseconds)}, the others of the last ${formatTimeSpan(settings.live.milliseconds)}.`,
+    `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ` +
+      `${report.at}, by ${report.side}'s ${describeMarketDataStore(report.convex)}`,
+    `Counted: candles (${settings.intervals.join(", ")}) and funding rates of the last ` +
+      `${formatTimeSpan(settings.history.milliseconds)}, ` +
+      `the others of the last ${formatTimeSpan(settings.live.milliseconds)}.`,
     "",
     ...formatColumns([header, ...rows], (column) => header[column] === "rows"),
     "",

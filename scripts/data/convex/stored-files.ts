@@ -86,7 +86,8 @@ export async function checkStoredFiles(
         findings.add(
           "lost",
           file.id,
-          `its row is there, and its bytes cannot be fetched from ${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404)`}`,
+          "its row is there, and its bytes cannot be fetched from " +
+            `${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404)`}`,
         );
         continue;
       }

@@ -161,7 +161,12 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
     minDocuments: 40,
     document: (random, index, { id, creationTime }) => {
       const price = 2_000 + random.below(100_000) / 100;
-      return `{"_creationTime":${creationTime},"_id":"${id}","ask":${serializeFloat(price + 0.5)},"bid":${serializeFloat(price)},"count":${index},"interval":"1m","open_time":${serializeFloat(1_767_225_600_000 + index * 60_000)},"pair":"${PAIRS[index % PAIRS.length]}","source":"bingx","volume":${serializeFloat(random.next() / 1_000)}}`;
+      return (
+        `{"_creationTime":${creationTime},"_id":"${id}","ask":${serializeFloat(price + 0.5)},` +
+        `"bid":${serializeFloat(price)},"count":${index},"interval":"1m",` +
+        `"open_time":${serializeFloat(1_767_225_600_000 + index * 60_000)},"pair":"${PAIRS[index % PAIRS.length]}",` +
+        `"source":"bingx","volume":${serializeFloat(random.next() / 1_000)}}`
+      );
     },
   },
 ];

@@ -193,7 +193,7 @@ export class NomadDataJobControl implements DataJobControl {
       (allocations) => !allocations.some(isLeft),
       "job-still-runs",
       (left) =>
-        `${id} was told to stop, but is still running ${within} later (${left}); see: nomad job status -namespace ${this.namespace} ${id}`,
+        `${id} was stopped, but is still running ${within} later (${left}); see: nomad job status -namespace ${this.namespace} ${id}`,
     );
   }
 

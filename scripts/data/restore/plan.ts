@@ -263,7 +263,10 @@ function alreadyRestoredProblems(
     ? [
         {
           what: `${folder} on ${target.name} already holds this restore point, verified`,
-          fix: `put it in place (${inPlaceRestoreCommandLine(gvfx, environment, request)}), or remove it with every other result of --beside (${discardOldDataCommandLine(gvfx, environment, target.name, "beside")}) and run this again`,
+          fix:
+            `put it in place (${inPlaceRestoreCommandLine(gvfx, environment, request)}), ` +
+            "or remove it with every other result of --beside " +
+            `(${discardOldDataCommandLine(gvfx, environment, target.name, "beside")}) and run this again`,
         },
       ]
     : [];

@@ -81,7 +81,9 @@ export function chooseRestorePoint(
         `look at the job: nomad job status -namespace ${namespace} gvfx-backup; an older repository may be at another place: --from`,
     );
   const [newest, oldest] = [bases[0], bases.at(-1)!];
-  const extent = `the backups go from ${oldest.time.toISOString()} (${shortSnapshotId(oldest)}) to ${newest.time.toISOString()} (${shortSnapshotId(newest)}); see all: ${list} --all`;
+  const extent =
+    `the backups go from ${oldest.time.toISOString()} (${shortSnapshotId(oldest)}) to ${newest.time.toISOString()} ` +
+    `(${shortSnapshotId(newest)}); see all: ${list} --all`;
   const spans = listReplaySpans(catalog);
   if (snapshot === undefined) {
     if (to) return requireReplayPoint(to, spans, catalog, list);

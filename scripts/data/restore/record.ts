@@ -54,7 +54,11 @@ export function buildWriteRecordCommand(
  * Shell code that prints "record FOLDER POINT MANIFEST" for $folder, with both files in base64. Prints nothing if
  * either is missing.
  */
-export const PRINT_RESTORE_RECORD_SHELL = `if [ -f "$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}" ] && [ -f "$folder/${RESTORE_RECORD_FOLDER}/manifest.json" ]; then echo "record $folder $(base64 -w 0 <"$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 <"$folder/${RESTORE_RECORD_FOLDER}/manifest.json")"; fi`;
+export const PRINT_RESTORE_RECORD_SHELL =
+  `if [ -f "$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}" ] && [ -f ` +
+  `"$folder/${RESTORE_RECORD_FOLDER}/manifest.json" ]; ` +
+  `then echo "record $folder $(base64 -w 0 <"$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 ` +
+  `<"$folder/${RESTORE_RECORD_FOLDER}/manifest.json")"; fi`;
 
 /**
  * Parses a record that PRINT_RESTORE_RECORD_SHELL printed.

@@ -53,7 +53,10 @@ export function resticDockerCommand({ image, place }: ResticRepository, entrypoi
     place.kind === "local"
       ? `--network none --volume ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)}:${BACKUP_MOUNT} --env RESTIC_REPOSITORY=${LOCAL_REPOSITORY}`
       : `--env-file "$secrets/env" --env AWS_DEFAULT_REGION=${quoted(place.region)} --env RESTIC_REPOSITORY=${quoted(place.repository)}`;
-  return `docker run --rm --log-driver none ${DOCKER_RUN_LABEL_OPTION} --volume "$secrets":/run/gvfx:ro --env RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`;
+  return (
+    `docker run --rm --log-driver none ${DOCKER_RUN_LABEL_OPTION} --volume "$secrets":/run/gvfx:ro --env ` +
+    `RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`
+  );
 }
 
 /** Shell code that fails the script with an explanation of restic's error. Requires the error in $problem. */

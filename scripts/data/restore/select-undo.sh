@@ -26,7 +26,8 @@ if [ -z "$folder" ]; then
   if [ -z "$undone" ]; then
     for volume in @@VOLUMES@@; do
       [ -d "$root/$volume@@BEFORE_RESTORE@@$stamp" ] ||
-        fail "the restore of $stamp kept no $volume: it was empty then, or discarded, and the other volumes alone are not a consistent state; nothing was changed. Restore another backup instead"
+        fail "the restore of $stamp kept no $volume: it was empty then, or discarded, \
+and the other volumes alone are not a consistent state; nothing was changed. Restore another backup instead"
     done
   fi
 fi

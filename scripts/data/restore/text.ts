@@ -53,7 +53,9 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
         : `to ${folder} on ${target}, and remove it again`;
   const replayed = point.replay ? `, replayed to ${point.replay.to.toISOString()}` : "";
   return [
-    `Restore backup ${shortSnapshotId(point)} of ${point.time.toISOString()}${replayed} (${formatBackupAge(now.getTime() - recoveryTime(point).getTime())} old) from ${from.kind === "s3" ? "S3" : from.node}, ${what}`,
+    `Restore backup ${shortSnapshotId(point)} of ${point.time.toISOString()}${replayed} ` +
+      `(${formatBackupAge(now.getTime() - recoveryTime(point).getTime())} old) from ` +
+      `${from.kind === "s3" ? "S3" : from.node}, ${what}`,
     `  ${steps.map(({ kind }) => kind).join(" > ")}`,
     ...notes.map((note) => `  Note: ${note}`),
   ].join("\n");
@@ -91,7 +93,8 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     `${verdict}: backup ${report.snapshot.slice(0, 8)} of "${report.environment}", from ${report.from} to ${report.target} (${report.mode})`,
     ...(recoveryPoint
       ? [
-          `  recovery point  ${recoveryPoint}, ${formatSeconds(recoveryPointAgeSeconds!)} before the restore began${isRecoveryPointTooOld(report) ? ` — LATE: the interval allows ${formatSeconds(recoveryPointLimitSeconds!)}` : ""}`,
+          `  recovery point  ${recoveryPoint}, ${formatSeconds(recoveryPointAgeSeconds!)} before the restore ` +
+            `began${isRecoveryPointTooOld(report) ? ` — LATE: the interval allows ${formatSeconds(recoveryPointLimitSeconds!)}` : ""}`,
         ]
       : []),
     ...(lastCommit ? [`  last commit     ${lastCommit.time}, at ${lastCommit.lsn}`] : []),

@@ -12,7 +12,8 @@ const CORNER_RADIUS = 5;
 
 export function renderTopologySvg(model: PlatformModel, format: TopologyFormat): Html {
   const drawing = layOutTopology(model, format === "wide" ? WIDE_LAYOUT : NARROW_LAYOUT);
-  return html`<svg class="topology ${format}" viewBox="0 0 ${drawing.width} ${drawing.height}" width="${drawing.width}" height="${drawing.height}" role="img" aria-label="${ariaLabel(model)}">
+  const size = html`viewBox="0 0 ${drawing.width} ${drawing.height}" width="${drawing.width}" height="${drawing.height}"`;
+  return html`<svg class="topology ${format}" ${size} role="img" aria-label="${ariaLabel(model)}">
 ${drawing.boxes.map(boxSvg)}
 ${wiresSvg(drawing)}
 ${drawing.labels.map(labelSvg)}
@@ -24,11 +25,16 @@ function ariaLabel({ nodes, jobs, flows }: PlatformModel): string {
 }
 
 function boxSvg({ id, x, y, width, height, style }: Box): Html {
-  return html`<rect data-box="${id}" class="${style}" x="${formatCoordinate(x)}" y="${formatCoordinate(y)}" width="${formatCoordinate(width)}" height="${formatCoordinate(height)}" rx="${style === "people" || style === "outside" ? 14 : 7}"/>`;
+  const position = html`x="${formatCoordinate(x)}" y="${formatCoordinate(y)}"`;
+  const size = html`width="${formatCoordinate(width)}" height="${formatCoordinate(height)}"`;
+  return html`<rect data-box="${id}" class="${style}" ${position} ${size} rx="${style === "people" || style === "outside" ? 14 : 7}"/>`;
 }
 
 function labelSvg({ in: box, x, y, text, whole, style, anchor }: Label): Html {
-  return html`<text data-in="${box}" class="${style}" x="${formatCoordinate(x)}" y="${formatCoordinate(y)}" font-size="${TEXT_METRICS[style].size}"${anchor && anchor !== "start" ? html` text-anchor="${anchor}"` : rawHtml("")}>${text}${whole ? html`<title>${whole}</title>` : rawHtml("")}</text>`;
+  const position = html`x="${formatCoordinate(x)}" y="${formatCoordinate(y)}"`;
+  const alignment = anchor && anchor !== "start" ? html` text-anchor="${anchor}"` : rawHtml("");
+  const title = whole ? html`<title>${whole}</title>` : rawHtml("");
+  return html`<text data-in="${box}" class="${style}" ${position} font-size="${TEXT_METRICS[style].size}"${alignment}>${text}${title}</text>`;
 }
 
 /**
@@ -55,14 +61,20 @@ function horizontalBranchPath(wire: FlowLineGroup, index: number): string {
   const [top, bottom] = verticalExtent(wire);
   const { x, y } = wire.ends[index];
   if (y === top || y === bottom)
-    return `M${formatCoordinate(wire.x)} ${formatCoordinate(y === top ? y + CORNER_RADIUS : y - CORNER_RADIUS)}Q${formatCoordinate(wire.x)} ${formatCoordinate(y)} ${formatCoordinate(wire.x + CORNER_RADIUS)} ${formatCoordinate(y)}H${formatCoordinate(x)}`;
+    return (
+      `M${formatCoordinate(wire.x)} ${formatCoordinate(y === top ? y + CORNER_RADIUS : y - CORNER_RADIUS)}Q` +
+      `${formatCoordinate(wire.x)} ${formatCoordinate(y)} ${formatCoordinate(wire.x + CORNER_RADIUS)} ` +
+      `${formatCoordinate(y)}H${formatCoordinate(x)}`
+    );
   return `M${formatCoordinate(wire.x)} ${formatCoordinate(y)}H${formatCoordinate(x)}`;
 }
 
 /** Renders the end of a flow line: an arrow at a callee, a dot at a caller. */
 function endMark({ x, y, called }: FlowLineGroup["ends"][number]): Html {
-  if (called)
-    return html`<path class="arrow" d="M${formatCoordinate(x - 3)} ${formatCoordinate(y - 3.5)}L${formatCoordinate(x + 4)} ${formatCoordinate(y)}L${formatCoordinate(x - 3)} ${formatCoordinate(y + 3.5)}Z"/>`;
+  if (called) {
+    const tip = html`${formatCoordinate(x + 4)} ${formatCoordinate(y)}`;
+    return html`<path class="arrow" d="M${formatCoordinate(x - 3)} ${formatCoordinate(y - 3.5)}L${tip}L${formatCoordinate(x - 3)} ${formatCoordinate(y + 3.5)}Z"/>`;
+  }
   return html`<circle cx="${formatCoordinate(x)}" cy="${formatCoordinate(y)}" r="2.6"/>`;
 }
 

@@ -15,7 +15,12 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
   const { summary, notRun, brokeOff = [], earlier = [], machine, commit, createdAt, settings } = record;
   const runs = summary.reduce((sum, { measured }) => sum + measured, 0);
   return [
-    `${formatUtcTime(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, ${pluralize(settings.repetitions, "repetition")} per case: ${VERDICT_TEXTS[record.verdict]}, in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} ${brokeOff.length === 1 ? "was" : "were"} aborted and repeated` : ""}. Each figure is the worst of its repetitions, accurate to one tick (${HEARTBEAT_TICK_MS} ms) at either end; the worker is the lab's double.`,
+    `${formatUtcTime(createdAt)}, commit \`${shortCommit(commit)}\`, ${pluralize(machine.cores, "core")}, ` +
+      `${pluralize(settings.repetitions, "repetition")} per case: ${VERDICT_TEXTS[record.verdict]}, ` +
+      `in ${pluralize(runs, "run")} of ${pluralize(summary.length, "case")}` +
+      `${brokeOff.length > 0 ? `; ${pluralize(brokeOff.length, "run")} ${brokeOff.length === 1 ? "was" : "were"} aborted and repeated` : ""}. ` +
+      `Each figure is the worst of its repetitions, accurate to one tick (${HEARTBEAT_TICK_MS} ms) at either end; ` +
+      "the worker is the lab's double.",
     "",
     "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates | passed |",
     "|---|---|---|---|---|---|---|",
@@ -26,7 +31,11 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
         ),
       );
       const twice = duplicates.orders + duplicates.ordersInOverlap + duplicates.runs + duplicates.rows;
-      return `| ${escapeTableCell(title)} | ${times.join(" | ")} | ${measured > 0 ? `${twice} of ${pluralize(duplicates.ordersSent, "order")}` : "not measured"} | ${passed} of ${of} |`;
+      return (
+        `| ${escapeTableCell(title)} | ${times.join(" | ")} | ` +
+        `${measured > 0 ? `${twice} of ${pluralize(duplicates.ordersSent, "order")}` : "not measured"} | ` +
+        `${passed} of ${of} |`
+      );
     }),
     ...earlier.flatMap((it) => ["", describeEarlierRuns(it, (name) => `\`${name}\``)]),
     ...(notRun.length > 0 ? ["", "Not run:", "", ...notRun.map(({ title, why }) => `- ${title}: ${why}`)] : []),

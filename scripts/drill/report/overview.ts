@@ -122,7 +122,13 @@ function measureHtml(
     ...(atMost !== undefined && atMost > worst ? [`at most ${formatDurationMs(atMost)}`] : []),
     ...(formatDurationMs(median) !== formatDurationMs(worst) ? [`median ${formatDurationMs(median)}`] : []),
   ];
-  return html`<span class="time${kind === "twice" && worst > 0 ? " bad" : ""}">${formatDurationMs(worst)}</span>${worst > 0 ? html`<svg class="bar" width="100%" height="6" aria-hidden="true"><rect class="${kind === "gap" ? "gap" : "twice"}" width="${Math.max(0.5, Math.round((worst / scale) * 1_000) / 10)}%" height="6"/></svg>` : rawHtml("")}${more.length > 0 ? html`<small>${more.join(", ")}</small>` : ""}`;
+  const width = Math.max(0.5, Math.round((worst / scale) * 1_000) / 10);
+  const bar =
+    worst > 0
+      ? html`<svg class="bar" width="100%" height="6" aria-hidden="true"><rect class="${kind === "gap" ? "gap" : "twice"}" width="${width}%" height="6"/></svg>`
+      : rawHtml("");
+  const details = more.length > 0 ? html`<small>${more.join(", ")}</small>` : "";
+  return html`<span class="time${kind === "twice" && worst > 0 ? " bad" : ""}">${formatDurationMs(worst)}</span>${bar}${details}`;
 }
 
 /** Renders a pass or fail symbol with a text label, so that the result does not depend on colour. */

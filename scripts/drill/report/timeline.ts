@@ -97,7 +97,8 @@ function axisSvg(scale: TimeScale, top: number, bottom: number): Html {
     .map(({ at, text }) => {
       const share = scale.toFraction(at);
       const anchor = share < 0.02 ? "start" : share > 0.98 ? "end" : "middle";
-      return html`<line class="${text === "0" ? "zero" : "grid"}" x1="${formatPercent(share)}" x2="${formatPercent(share)}" y1="${top}" y2="${bottom + 4}"/><text x="${formatPercent(share)}" y="${bottom + 16}" text-anchor="${anchor}">${text}</text>`;
+      const label = html`<text x="${formatPercent(share)}" y="${bottom + 16}" text-anchor="${anchor}">${text}</text>`;
+      return html`<line class="${text === "0" ? "zero" : "grid"}" x1="${formatPercent(share)}" x2="${formatPercent(share)}" y1="${top}" y2="${bottom + 4}"/>${label}`;
     })}</g>`;
 }
 
@@ -119,7 +120,15 @@ function laneSvg(
   scale: TimeScale,
 ): Html {
   const phaseTop = top + 2 + BAR_HEIGHT + 1;
-  return html`<line class="lane" x1="0" x2="100%" y1="${top + 2 + BAR_HEIGHT}" y2="${top + 2 + BAR_HEIGHT}"/>${stretches.map(({ instance, from, to, ordinal }) => html`<rect class="ran${ordinal % 2 ? "" : " even"}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${top + 2}" height="${BAR_HEIGHT}"><title>${policy} ${ordinal}, ${instance}: ${spanText(Math.max(from, run.from), Math.min(to, run.to), scale)}</title></rect>`)}${phases.map(({ from, to, phase, reason, allocation }) => html`<rect class="phase ${phaseClass(phase)}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${phaseTop}" height="${PHASE_BAR_HEIGHT}"><title>${phase}, allocation ${allocation}: ${spanText(from, to, scale)}${reason ? `; ${reason}` : ""}</title></rect>`)}`;
+  const stretchBars = stretches.map(({ instance, from, to, ordinal }) => {
+    const title = html`<title>${policy} ${ordinal}, ${instance}: ${spanText(Math.max(from, run.from), Math.min(to, run.to), scale)}</title>`;
+    return html`<rect class="ran${ordinal % 2 ? "" : " even"}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${top + 2}" height="${BAR_HEIGHT}">${title}</rect>`;
+  });
+  const phaseBars = phases.map(({ from, to, phase, reason, allocation }) => {
+    const title = html`<title>${phase}, allocation ${allocation}: ${spanText(from, to, scale)}${reason ? `; ${reason}` : ""}</title>`;
+    return html`<rect class="phase ${phaseClass(phase)}" x="${scale.x(from)}" width="${scale.width(from, to)}" y="${phaseTop}" height="${PHASE_BAR_HEIGHT}">${title}</rect>`;
+  });
+  return html`<line class="lane" x1="0" x2="100%" y1="${top + 2 + BAR_HEIGHT}" y2="${top + 2 + BAR_HEIGHT}"/>${stretchBars}${phaseBars}`;
 }
 
 /** Renders the worker's number on each timeline bar that has room for it, clear of any overlap stripes. */
@@ -173,7 +182,16 @@ function dimensionsSvg(policy: WorkerJobPolicy, run: DrillCaseRun, scale: TimeSc
   return html`${all.map(({ from, to, kind, text }, index) => {
     const [x1, x2] = [scale.x(from), scale.x(to)];
     const place = texts[index];
-    return html`<g class="dimension ${kind}"><title>${text}: ${spanText(from, to, scale)}</title><line class="edge" x1="${x1}" x2="${x1}" y1="${top}" y2="${y + 4}"/><line class="edge" x1="${x2}" x2="${x2}" y1="${top}" y2="${y + 4}"/><line x1="${x1}" x2="${x2}" y1="${y}" y2="${y}"/><line x1="${x1}" x2="${x1}" y1="${y - 4}" y2="${y + 4}"/><line x1="${x2}" x2="${x2}" y1="${y - 4}" y2="${y + 4}"/>${place ? html`<text data-label x="${formatPercent(place.at)}" dx="${place.shift}" y="${y + 4}" text-anchor="${place.anchor}">${text}</text>` : ""}</g>`;
+    const startEdge = html`<line class="edge" x1="${x1}" x2="${x1}" y1="${top}" y2="${y + 4}"/>`;
+    const endEdge = html`<line class="edge" x1="${x2}" x2="${x2}" y1="${top}" y2="${y + 4}"/>`;
+    const span = html`<line x1="${x1}" x2="${x2}" y1="${y}" y2="${y}"/>`;
+    const startTick = html`<line x1="${x1}" x2="${x1}" y1="${y - 4}" y2="${y + 4}"/>`;
+    const endTick = html`<line x1="${x2}" x2="${x2}" y1="${y - 4}" y2="${y + 4}"/>`;
+    const label = place
+      ? html`<text data-label x="${formatPercent(place.at)}" dx="${place.shift}" y="${y + 4}" text-anchor="${place.anchor}">${text}</text>`
+      : "";
+    const lines = html`${startEdge}${endEdge}${span}${startTick}${endTick}`;
+    return html`<g class="dimension ${kind}"><title>${text}: ${spanText(from, to, scale)}</title>${lines}${label}</g>`;
   })}`;
 }
 
@@ -196,6 +214,8 @@ function eventText(
   { text, anchor }: { readonly text: string; readonly anchor: string },
 ): Html {
   const shift = anchor === "end" ? -LABEL_OFFSET_PX : LABEL_OFFSET_PX;
-  return html`<svg class="mark ${kind}" x="${x}" y="${y - 6}" overflow="visible"><path d="${EVENT_MARKER_PATHS[kind]}"/></svg><text data-label class="event-text" x="${x}" dx="${shift}" y="${y - 2}" text-anchor="${anchor}">${text}<title>${what} (${Math.round(at)} ms on the machines' clock)</title></text>
+  const marker = html`<svg class="mark ${kind}" x="${x}" y="${y - 6}" overflow="visible"><path d="${EVENT_MARKER_PATHS[kind]}"/></svg>`;
+  const title = html`<title>${what} (${Math.round(at)} ms on the machines' clock)</title>`;
+  return html`${marker}<text data-label class="event-text" x="${x}" dx="${shift}" y="${y - 2}" text-anchor="${anchor}">${text}${title}</text>
 `;
 }

@@ -197,7 +197,10 @@ function formatRotationStatus(file: RotationFile): string {
     ...SHARED_KEYS.map((key) => {
       const { accepted, used } = rotation[key];
       const step = stepOf(rotation[key]);
-      return `${sharedKeyCliName(key).padEnd(16)} generation ${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${sharedKeyCliName(key)}`}`;
+      return (
+        `${sharedKeyCliName(key).padEnd(16)} generation ` +
+        `${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${sharedKeyCliName(key)}`}`
+      );
     }),
     `${"management-token".padEnd(16)} generation ${rotation.managementToken}`,
     `recorded in ${file.path}; for certificate expiry dates: gvfx doctor`,

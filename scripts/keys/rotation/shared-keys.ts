@@ -43,7 +43,8 @@ export async function planSharedKeyRotation(
   const others = inProgress.filter((key) => !keys.includes(key));
   if (others.length > 0)
     throw new Error(
-      `a rotation of ${others.map(sharedKeyCliName).join(" and ")} is in progress (${file.path}), so nothing was done; finish it first: gvfx rotate ${inProgress.map(sharedKeyCliName).join(" ")}`,
+      `a rotation of ${others.map(sharedKeyCliName).join(" and ")} is in progress (${file.path}), ` +
+        `so nothing was done; finish it first: gvfx rotate ${inProgress.map(sharedKeyCliName).join(" ")}`,
     );
 
   const rotating = inProgress.length > 0 ? inProgress : keys;
@@ -90,7 +91,8 @@ export async function planSharedKeyRotation(
     file.write({ ...before, ...Object.fromEntries(next.map(({ key, generations }) => [key, generations])) });
     for (const { key, step, generations } of next)
       say(
-        `${sharedKeyCliName(key)}, ${step}: ${STEP_DESCRIPTIONS[step]} (generation ${generations.used} is used${generations.accepted.length > 1 ? `, ${generations.accepted.join(" and ")} are accepted` : ""})`,
+        `${sharedKeyCliName(key)}, ${step}: ${STEP_DESCRIPTIONS[step]} (generation ${generations.used} is ` +
+          `used${generations.accepted.length > 1 ? `, ${generations.accepted.join(" and ")} are accepted` : ""})`,
       );
   }
 }

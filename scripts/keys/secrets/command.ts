@@ -108,7 +108,9 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
           const { state } = secrets.find((one) => one.secret.field === field)!;
           if (state === "present" && !flags.overwrite)
             throw new Error(
-              `${field} already exists in ${secretDisplayPath(env, secret.path)}, and was not changed.\nFix: add --overwrite; its readers (${secret.readers.join(", ") || "an operator's commands"}) get the new value at their next start`,
+              `${field} already exists in ${secretDisplayPath(env, secret.path)}, and was not changed.\n` +
+                `Fix: add --overwrite; its readers (${secret.readers.join(", ") || "an operator's commands"}) get ` +
+                "the new value at their next start",
             );
           const value = await given.value(field, flags);
           const written = await putSecrets(env, store, new Map([[secret, value]]));

@@ -170,6 +170,7 @@ function previousBackupKeysField({ field }: Secret, at: SecretPathReadResult): (
 function requireReadable(env: Environment, path: string, at: SecretPathReadResult): StoredSecret | undefined {
   if (at !== "unreadable") return at;
   throw new Error(
-    `the token in ${secretTokenVariable(env)} may not read ${secretDisplayPath(env, path)}, so a write would lose its other fields; use a token that may read, create and update it`,
+    `the token in ${secretTokenVariable(env)} may not read ${secretDisplayPath(env, path)}, ` +
+      "so a write would lose its other fields; use a token that may read, create and update it",
   );
 }

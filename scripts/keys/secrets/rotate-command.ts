@@ -88,7 +88,9 @@ async function createNewValueReader(
   );
   if (madeHere.length > 0)
     throw new Error(
-      `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} generated, so the value in ${inputDisplayName(file ?? dotenv!)} would be ignored. Nothing was changed.\nFix: remove it from the input`,
+      `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} generated, ` +
+        `so the value in ${inputDisplayName(file ?? dotenv!)} would be ignored. Nothing was changed.\n` +
+        "Fix: remove it from the input",
     );
   const inFile = read && extractSecrets(read, inputDisplayName(dotenv!), logError);
   // Read the value before the procedure traps interrupts, so that Ctrl-C still ends the command while it waits for
@@ -98,7 +100,9 @@ async function createNewValueReader(
     const lacking = named.filter(({ field, origin }) => origin === "operator" && !inFile.has(field));
     if (lacking.length > 0)
       throw new Error(
-        `${lacking.map(({ field }) => field).join(", ")} ${lacking.length === 1 ? "is" : "are"} missing or empty in ${inputDisplayName(dotenv!)}, so nothing was changed; it contains ${[...inFile.keys()].join(", ") || "no app or operator secret"}`,
+        `${lacking.map(({ field }) => field).join(", ")} ${lacking.length === 1 ? "is" : "are"} missing or empty ` +
+          `in ${inputDisplayName(dotenv!)}, so nothing was changed; ` +
+          `it contains ${[...inFile.keys()].join(", ") || "no app or operator secret"}`,
       );
   }
   return async ({ field, origin }) =>

@@ -31,7 +31,8 @@ function fixCommand({ secret: { field, path, origin } }: SecretState, { deletedP
 
 export function formatSecretsState(env: SecretStoreSettings, state: SecretsState): string {
   const line = (one: SecretState): string =>
-    `    ${one.secret.field.padEnd(24)} ${secretDisplayPath(env, one.secret.path).padEnd(30)} ${STATE_LABELS[one.state]}${one.state === "unreadable" ? "" : `: ${fixCommand(one, state)}`}`;
+    `    ${one.secret.field.padEnd(24)} ${secretDisplayPath(env, one.secret.path).padEnd(30)} ` +
+    `${STATE_LABELS[one.state]}${one.state === "unreadable" ? "" : `: ${fixCommand(one, state)}`}`;
   const toCreate = state.missingPaths.filter((path) => !state.deletedPaths.has(path));
   const needs = missingSecretsByJob(state);
   const there = state.secrets.filter((secret) => secret.state === "present").length;

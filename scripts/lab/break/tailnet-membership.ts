@@ -20,7 +20,8 @@ export const MEMBERSHIP_FAULT_SCRIPTS = {
     break: (name: string) =>
       headscaleScript(
         name,
-        `[ -s ${savedTagsPath(name)} ] || headscale nodes list --output json | jq -r --arg id "$id" '.[] | select((.id | tostring) == $id) | .tags | join(",")' >${savedTagsPath(name)}`,
+        `[ -s ${savedTagsPath(name)} ] || headscale nodes list --output json | jq -r --arg id "$id" '.[] | ` +
+          `select((.id | tostring) == $id) | .tags | join(",")' >${savedTagsPath(name)}`,
         `headscale nodes tag --identifier "$id" --tags ${NON_PLATFORM_TAG} >/dev/null`,
       ),
     heal: (name: string) =>

@@ -28,7 +28,8 @@ load_login_environment() {
   done
   gvfx_exported=$(cat "$gvfx_exports"; rm -f "$gvfx_exports")
   [ -n "$gvfx_exported" ] || {
-    echo "the login shell ${SHELL:-/bin/sh} of the legacy host ran no command, so its PATH is unknown. Fix: make this work there without a terminal: ${SHELL:-/bin/sh} -l -c env" >&2
+    echo "the login shell ${SHELL:-/bin/sh} of the legacy host ran no command, so its PATH is unknown. Fix: \
+make this work there without a terminal: ${SHELL:-/bin/sh} -l -c env" >&2
     exit 1
   }
   eval "$gvfx_exported"

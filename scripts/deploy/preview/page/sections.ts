@@ -98,7 +98,8 @@ function renderJobsSection(model: PlatformModel): Html {
     html`${job.update}<small>${shared.updateLimit || !job.updateLimit ? "" : `${job.updateLimit}; `}on failure ${job.failure}</small>`,
     html`<small>${job.why}</small>`,
   ]);
-  return html`<p>Count, placement, health check and update strategy of each job. ${shared.sentence}</p>${renderHtmlTable("jobs", ["job", "count", "placement", "health", "update", "why"], rows)}`;
+  const table = renderHtmlTable("jobs", ["job", "count", "placement", "health", "update", "why"], rows);
+  return html`<p>Count, placement, health check and update strategy of each job. ${shared.sentence}</p>${table}`;
 }
 
 function renderAccessSection({ access: model }: PlatformModel): Html {
@@ -126,7 +127,8 @@ function renderSecretsSection({ secrets: paths, secretStore }: PlatformModel): H
     html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${renderCode(field)}<small>${required ? "required" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
     readers.length ? readers.join(", ") : "operators only",
   ]);
-  return html`<p>Secrets and their paths in ${secretStore}. The first deploy creates the generated and derived ones, and prompts for the operator's.</p>${renderHtmlTable("secrets", ["path", "fields", "read by"], rows)}`;
+  const table = renderHtmlTable("secrets", ["path", "fields", "read by"], rows);
+  return html`<p>Secrets and their paths in ${secretStore}. The first deploy creates the generated and derived ones, and prompts for the operator's.</p>${table}`;
 }
 
 function renderImagesSection(model: PlatformModel): Html {

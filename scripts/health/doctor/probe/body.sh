@@ -207,9 +207,9 @@ public_address() {
   address_urls | while read -r url; do
     # $address_by is empty, or an option and its value, so it must be split.
     # shellcheck disable=SC2086
-    told=$(curl -4 --silent --fail --max-time "$reach_limit" --noproxy '*' $address_by "$url" 2>/dev/null | flat)
-    [ -n "$told" ] || continue
-    say public_address "$told"
+    public_ip=$(curl -4 --silent --fail --max-time "$reach_limit" --noproxy '*' $address_by "$url" 2>/dev/null | flat)
+    [ -n "$public_ip" ] || continue
+    say public_address "$public_ip"
   done
 }
 

@@ -165,7 +165,9 @@ export async function runPreflight({
     );
     if (world.timescale && stale.length > 0)
       problems.push(
-        `the running legacy ${stale.join(" and ")} ${stale.length > 1 ? "have" : "has"} a different ${TIMESCALE_URL_VARIABLE} than the env files, so the move would copy the wrong database. Fix: make them match (a unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
+        `the running legacy ${stale.join(" and ")} ${stale.length > 1 ? "have" : "has"} a different ` +
+          `${TIMESCALE_URL_VARIABLE} than the env files, so the move would copy the wrong database. ` +
+          `Fix: make them match (a unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
       );
     problems.push(...(await timescaleProblems(timescale, files, world, tryCheck, options.replaceEverything)));
   }
@@ -332,7 +334,8 @@ function envFileProblems(files: EnvFileSummary, settings: MoveSettings): string[
   const setting = filesThatSet(files, CONVEX_URL_VARIABLE);
   if (setting.length === 0)
     return [
-      `none of ${settings.envFiles.join(", ")} in the legacy checkout sets ${CONVEX_URL_VARIABLE}, so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles`,
+      `none of ${settings.envFiles.join(", ")} in the legacy checkout sets ${CONVEX_URL_VARIABLE}, ` +
+        "so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles",
     ];
   const url = values[CONVEX_URL_VARIABLE];
   if (url === settings.convexUrl)

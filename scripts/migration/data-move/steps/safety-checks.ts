@@ -77,7 +77,13 @@ export async function requireHostReachesTargetConvex(
     ]);
   if (targetImports.join() !== importsSeenByHost.join())
     throw createMoveRefusalError([
-      `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ${world.target.address}: its count of completed imports is ${importsSeenByHost.length}${importsSeenByHost.length > 0 ? `, ${importsSeenByHost.at(-1)} among them` : ""}, and the platform's ${targetImports.length}${targetImports.length > 0 ? `, ${targetImports.at(-1)} among them` : ""}. The legacy processes would write to the wrong one. ${fixHint}`,
+      `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ` +
+        `${world.target.address}: its count of completed imports is ` +
+        `${importsSeenByHost.length}` +
+        `${importsSeenByHost.length > 0 ? `, ${importsSeenByHost.at(-1)} among them` : ""}, ` +
+        "and the platform's " +
+        `${targetImports.length}${targetImports.length > 0 ? `, ${targetImports.at(-1)} among them` : ""}. ` +
+        `The legacy processes would write to the wrong one. ${fixHint}`,
     ]);
 }
 
@@ -169,7 +175,9 @@ export async function requireSourceUnchanged({ world, fact, settings, say }: Ste
   if (wrong.length === 0 && existsSync(file)) wrong.push(...(await world.source.compare(file)));
   if (wrong.length > 0)
     throw createMoveRefusalError([
-      `legacy's own Convex no longer matches the move's snapshot (${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). Nothing was changed. Fix: ${fix}`,
+      "legacy's own Convex no longer matches the move's snapshot " +
+        `(${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). ` +
+        `Nothing was changed. Fix: ${fix}`,
     ]);
   say(`legacy's own Convex matches the move's snapshot: ${tables.length} tables`);
 }

@@ -120,7 +120,8 @@ async function checkoutAppSource(pinned: PinnedApp | undefined, folder: string, 
       ]);
       if (changed !== "")
         throw new Error(
-          `${folder} has changes in ${DEFAULT_FUNCTIONS_FOLDER} or ${CONVEX_CONFIG_FILE} that are not committed, and would not be deployed:\n${changed}\nCommit them and pin that commit, or discard them`,
+          `${folder} has changes in ${DEFAULT_FUNCTIONS_FOLDER} or ${CONVEX_CONFIG_FILE} that are not committed, ` +
+            `and would not be deployed:\n${changed}\nCommit them and pin that commit, or discard them`,
         );
       await listDeployPaths(git, folder, revision);
     },

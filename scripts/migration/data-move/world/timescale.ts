@@ -146,7 +146,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       );
       if (missing.length > 0)
         return [
-          `the login shell on the legacy host does not find ${missing.join(" and ")}, which move${missing.length > 1 ? "" : "s"} the database of TIMESCALE_URL. Fix: ${INSTALL_CLIENT_HINT}`,
+          `the login shell on the legacy host does not find ${missing.join(" and ")}, ` +
+            `which move${missing.length > 1 ? "" : "s"} the database of TIMESCALE_URL. Fix: ${INSTALL_CLIENT_HINT}`,
         ];
       // Read the secret outside `queryOrReport`, so that a secret store failure is not reported as an unreachable
       // database.
@@ -161,7 +162,9 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
         });
       const unreadable = await queryOrReport(
         "legacy",
-        `SELECT c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${quoteSqlLiteral(named.schema)} AND c.relkind IN ('r', 'p', 'S') AND NOT has_table_privilege(c.oid, 'SELECT') ORDER BY 1`,
+        "SELECT c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = " +
+          `${quoteSqlLiteral(named.schema)} AND c.relkind IN ('r', 'p', 'S') AND NOT has_table_privilege(c.oid, ` +
+          "'SELECT') ORDER BY 1",
         "database of TIMESCALE_URL",
       );
       if (unreadable.length > 0)
@@ -177,7 +180,11 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       if (problems.length === 0) problems.push(...(await rehearse()));
       if (nonEmptyTables.length > 0 && !replace)
         problems.push(
-          `the schema ${named.schema} of the platform's database already has rows (${nonEmptyTables.slice(0, 3).join(", ")}${nonEmptyTables.length > 3 ? `, ${nonEmptyTables.length - 3} more tables` : ""}), which the copy would replace. To replace them (they are backed up on the legacy host first): --replace-everything`,
+          `the schema ${named.schema} of the platform's database already has rows ` +
+            `(${nonEmptyTables.slice(0, 3).join(", ")}` +
+            `${nonEmptyTables.length > 3 ? `, ${nonEmptyTables.length - 3} more tables` : ""}), ` +
+            "which the copy would replace. To replace them (they are backed up on the legacy host first): " +
+            "--replace-everything",
         );
       return problems;
     },
@@ -185,7 +192,9 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       // Include `_timescaledb_internal`: a hypertable stores its rows in chunk tables in that schema.
       const [bytes] = await psql(
         "legacy",
-        `SELECT coalesce(sum(pg_table_size(c.oid)), 0) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname IN (${quoteSqlLiteral(named.schema)}, '_timescaledb_internal') AND c.relkind = 'r'`,
+        "SELECT coalesce(sum(pg_table_size(c.oid)), 0) FROM pg_class c JOIN pg_namespace n ON n.oid = " +
+          `c.relnamespace WHERE n.nspname IN (${quoteSqlLiteral(named.schema)}, ` +
+          "'_timescaledb_internal') AND c.relkind = 'r'",
       );
       if (!/^\d+$/.test(bytes ?? "")) throw new Error("psql did not print the size of the database of TIMESCALE_URL");
       return Number(bytes);
