@@ -57,7 +57,8 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
     );
   const legacyToken = async (signal: AbortSignal): Promise<string | undefined> =>
     (await readEffectiveEnvValues(connectToLegacyHost(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
-  // Try the stored API token first. Legacy's token usually equals it, and reading legacy's needs SSH, which is slower.
+  // For legacy's API, try the API token from the secret store first. It usually equals the token on the legacy host,
+  // which is slower to read because that needs SSH.
   const viaLegacy = [storedToken, legacyToken].map((token): KillSwitchClient => async (action, signal) => {
     const address = url(LEGACY_MACHINE_NAME, env.legacy.host.tailnetAddress, env.legacy.ports.api);
     return createApiKillSwitchClient(address, () => token(signal))(action, signal);

@@ -1,6 +1,6 @@
 /**
- * Reads and writes the trading halt's record in Consul. Requests are hedged, because the first server may be on a node
- * that is down.
+ * Reads and writes the trading halt's record in Consul. A slow request is also sent to the next Consul server, because
+ * a server's node may be down.
  */
 import { kvPaths } from "../../contracts/kv";
 import { serviceName } from "../../contracts/services";

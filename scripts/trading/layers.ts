@@ -11,7 +11,10 @@ import type { AppDatabase, Gateway } from "./access";
 import type { HaltStore } from "./halt-store";
 import type { GatewayState, KillSwitchState } from "./state";
 
-/** Delay before trying the next kill switch client. With five clients, the last one starts after two seconds. */
+/**
+ * How long to wait for one way of reaching the kill switch (an API or SQL client) before also trying the next. With
+ * five clients, the last one starts after two seconds.
+ */
 const HEDGE_AFTER = Duration.ms(500);
 /** Timeout of a kill switch action. Longer than SSH takes to give up on a node that is down. */
 const KILL_SWITCH_TIMEOUT = Duration.seconds(20);

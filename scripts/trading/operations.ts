@@ -14,8 +14,8 @@ import type { GatewayState, KillSwitchState, TradingState } from "./state";
 
 export interface HaltTimeouts {
   /**
-   * How long to wait for Consul's record before setting the kill switch. The record may hold an earlier halt's time and
-   * reason.
+   * How long to wait for the halt record from Consul before setting the kill switch. If trading is already halted, the
+   * record supplies the time and reason to keep.
    */
   readonly consulHeadStart: Duration;
   /**
@@ -28,8 +28,9 @@ export interface HaltTimeouts {
 const TIMEOUTS: HaltTimeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
 const POLL_MS = 250;
 /**
- * Age at which a pending order counts as interrupted while a node is down. A lost node's trades stay "placed" forever,
- * and the other gateway holds a request to it for 20 minutes. A running API finishes an order in about a second.
+ * Age at which a pending order counts as interrupted, and is no longer waited for, while a node is down. A running API
+ * finishes an order in about a second. An order on a lost node stays "placed" forever, and the surviving gateway keeps
+ * its request to that node open for 20 minutes.
  */
 const INTERRUPTED_AFTER = Duration.seconds(30);
 
@@ -118,8 +119,8 @@ export async function haltTrading(
       if (first.state !== "on") return first;
       options.say(`The kill switch is on in the ${database.name} database.`);
       await draining;
-      // If the halt could not be written to Consul, the kill switch's reason must encode it, because the guardian has
-      // no other record from which to complete the halt.
+      // If the halt could not be written to Consul, store its details in the kill switch's reason text. The guardian
+      // job then has a record from which to complete the halt.
       const unrecorded = "error" in (await storing) && !parseKillSwitchReason(first.reason);
       // Turn the kill switch on again at every poll for orders in flight. A request to save the app's configuration
       // that already passed a gateway can clear the switch, and an order can trip the app's circuit breaker.
@@ -129,8 +130,8 @@ export async function haltTrading(
 
   const consul = await storing;
   const enabled = states.find(({ state }) => state === "on");
-  // A slow Consul response may reveal only now that legacy shares the platform's database, and so its kill switch.
-  // Legacy's stopped API must then not make the halt count as partial.
+  // Consul may have answered only now that the data has moved, so that legacy and the platform share one kill switch.
+  // Report only that switch then, so that legacy's stopped API does not make the halt appear partial.
   const isShared = "dataMoved" in consul && consul.dataMoved;
   return buildTradingState(consul, await draining, isShared && enabled ? [enabled] : states);
 }
@@ -191,7 +192,8 @@ export async function resumeTrading(
   const stored = await access.store
     .update((record) => {
       const halt = findActiveHalt(record, reasons);
-      // The resume time must not precede any observed halt, even if another machine's clock is ahead.
+      // Record as the resume time the latest of the current time and every halt's start time, because a halt may come
+      // from a machine whose clock is ahead.
       const times = [
         now.toISOString(),
         halt?.since,

@@ -21,7 +21,10 @@ export interface GatewayState {
 
 export interface KillSwitchState {
   readonly database: string;
-  /** "unused": the app has stored no configuration there, as on the platform before the data move. */
+  /**
+   * State of the kill switch. "unused" means that the database holds no app configuration, like the platform's database
+   * before the data is moved to it.
+   */
   readonly state: "on" | "off" | "unused" | "unknown";
   readonly reason: string | null;
   /** Number of live orders that the exchange has not acknowledged or filled. */

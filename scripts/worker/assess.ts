@@ -12,7 +12,7 @@ export interface LeaseCommandHints {
   readonly why: string;
   readonly deploy: string;
   /**
-   * Returns the `lease give` command for a side.
+   * Returns the `gvfx lease give` command line that hands the worker over to legacy or Nomad.
    * @param stated adds the flag that confirms that legacy's worker is stopped; only for "nomad"
    */
   give(side: CutoverSide, stated?: { readonly legacyWorkerStopped: true }): string;

@@ -47,8 +47,9 @@ export interface HandoverOptions {
    */
   readonly legacyWorkerStopped: boolean;
   /**
-   * Acquires a claim that keeps other commands from moving the worker, or throws if one already does.
-   * @default none: the caller holds a claim
+   * Acquires the claim (lock in Consul) that keeps other commands from handing over the worker, or throws if another
+   * command holds it.
+   * @default none is acquired, because the caller already holds one
    */
   readonly claim?: () => Promise<HeldClaim | undefined>;
   /**
@@ -81,7 +82,7 @@ export type HandoverResult =
     }
   /** The requested side already owned and ran the worker. */
   | { readonly outcome: "already"; readonly status: LeaseStatus }
-  /** Nothing was changed: the key does not exist, or another client changed the owner at the same moment. */
+  /** Nothing was changed: the owner key does not exist, or another client changed the owner at the same moment. */
   | { readonly outcome: "refused"; readonly why: "no-key" | "changed-meanwhile"; readonly found: string | undefined }
   /** Nothing was changed: legacy does not hold the lease, and nobody stated that its worker is stopped. */
   | {
@@ -153,8 +154,8 @@ async function performHandover(
   else {
     const workers = to === "nomad" ? await checkUnleasedWorkers(options) : [];
     if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
-    // Limit the planned downtime to the default timeout, not `options.timeout`, so that a longer wait does not delay
-    // the guardian's outage page.
+    // Declare a planned downtime of HANDOVER_TIMEOUT, not `options.timeout`. The guardian job delays its outage alert
+    // during that time, and a longer wait must not delay it further.
     await claim?.beginDowntime(`hand the worker over to ${to}`, HANDOVER_TIMEOUT);
     const changed = await changeOwner(sources, to, owner);
     if (changed !== true) return changed;

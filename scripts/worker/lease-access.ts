@@ -79,7 +79,8 @@ export function leaseCommandHints(env: Environment): LeaseCommandHints {
   const help = createCommandHints(env);
   const { pidFiles, commands } = env.legacy;
   const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoted(env.legacy.checkout);
-  // Only an interactive login shell has Bun on its PATH. Commands in a lab run without a login shell.
+  // Start legacy's worker in an interactive login shell, because only that shell has Bun on its PATH. A lab runs the
+  // command directly.
   const startWorker = env.lab ? commands.startWorker : `$SHELL -lic ${quoted(commands.startWorker)}`;
   return {
     status: `${gvfx} lease status`,

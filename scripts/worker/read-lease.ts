@@ -28,7 +28,8 @@ export interface LeaseObservation extends LeaseKeys {
 export type UnleasedWorkerLister = () => Promise<readonly string[]>;
 
 /**
- * The keys and the session are read in separate requests, so the read is repeated if a handover occurs between them.
+ * Maximum attempts to get a consistent view of the lease. Its Consul keys and its session are read in separate
+ * requests, so the read is repeated if a handover occurs between them.
  */
 const MAX_READ_ATTEMPTS = 3;
 

@@ -1,6 +1,6 @@
 /**
- * Stops the worker on both sides by setting its owner to "nobody". This is the first half of a rollback; the second
- * half may need an operator.
+ * Stops the worker on both legacy and Nomad by setting its owner to "nobody". A rollback does this first; restarting
+ * the worker on legacy afterwards may need an operator.
  */
 import type { Duration } from "../../contracts/units";
 import { HANDOVER_TIMEOUT, LEASE_POLL_INTERVAL, sleepUnlessAborted, type HandoverOptions } from "./handover";
@@ -16,7 +16,7 @@ export type RevokeResult =
   | { readonly outcome: "taken"; readonly changed: boolean; readonly from: string; readonly tookMs: number }
   /** The owner key does not exist. */
   | { readonly outcome: "no-key" }
-  /** The owner is "nobody", but the lease is still held. The holder's worker runs until the lease's own deadline. */
+  /** The owner is "nobody", but the lease is still held. The holder's worker may run until its lease expires. */
   | {
       readonly outcome: "still-held";
       readonly changed: boolean;

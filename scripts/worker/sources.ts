@@ -53,7 +53,10 @@ export interface WorkerState {
   readonly session: string | null;
   /** Time until the worker's processes are killed, unless a renewal succeeds. */
   readonly remainingMs: number | null;
-  /** PID of the worker process in the lease program's namespace, or null if it is not running. */
+  /**
+   * PID of the worker process in the PID namespace of the program that holds the lease, or null if the worker is not
+   * running.
+   */
   readonly childPid: number | null;
   /**
    * The worker's public address, and whether it is on the exchange's allowlist. Each is null while unknown. Absent if
@@ -64,7 +67,10 @@ export interface WorkerState {
 
 export interface LeaseStateApi {
   readonly keys: { readonly owner: string; readonly lease: string };
-  /** Reads both keys in one consistent read. @throws Error if the Consul request fails */
+  /**
+   * Reads the owner key and the lease key from Consul in one consistent read.
+   * @throws Error if the Consul request fails
+   */
   readKeys(): Promise<LeaseKeys>;
   /**
    * Reads a session. Returns "gone" if it no longer exists, or "hidden" if the token cannot read sessions on its node.

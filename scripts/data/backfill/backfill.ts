@@ -94,8 +94,8 @@ async function backfillPair(
     ...(note ? { note } : {}),
   });
   let edges = await readCandleEdges(data, pair, settings);
-  // Make the first ingest call even if the window is covered: it fetches the newest rows, and the feeds that have no
-  // history.
+  // Make one ingest call even if the stored candles already span the requested time window: the call also fetches the
+  // newest rows, and the feeds that have no history.
   for (let first = true; ; first = false) {
     const needed = await findUncoveredIntervals(data, edges, settings);
     const open = [...needed.keys()];

@@ -35,7 +35,8 @@ const COVERAGE_POLL_INTERVAL = Duration.seconds(15);
 const VERDICT_EXIT_CODES: Readonly<Record<CoverageVerdict, number>> = {
   pass: EXIT.ok,
   fail: EXIT.failed,
-  // Kept for compatibility: this exit code was released before the CLI had a shared table of exit codes.
+  // An inconclusive coverage check exits with `EXIT.error` for compatibility: that exit code was released before the
+  // CLI had a shared table of exit codes.
   inconclusive: EXIT.error,
 };
 

@@ -104,8 +104,8 @@ export function createConvexMarketData(
     return data.map((row) => parseRowTime(row[field], FEEDS[feed], field));
   };
 
-  // Caches one scan per table, which serves all pairs of a coverage check. A later check has a later `from`, and scans
-  // again.
+  // Caches one scan per table, which serves all pairs of a coverage check. A check with a different start time (`from`)
+  // scans the table again.
   const tails = new Map<
     TimedFeed,
     { readonly from: number; readonly byPair: Promise<ReadonlyMap<string, readonly number[]>> }

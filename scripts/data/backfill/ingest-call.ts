@@ -16,8 +16,8 @@ import type { BackfillJournal, PairBackfillOutcome } from "./journal";
 import type { MarketData } from "./market-data";
 
 /**
- * Minimum number of attempts to get the app's ingest lock. A pair fails only after this many attempts, and after the
- * app's run timeout has elapsed.
+ * Minimum number of attempts to get the app's ingest lock. A pair's backfill gives up only after this many attempts,
+ * and only once the app's timeout for ingestion runs has also elapsed.
  */
 const MIN_ATTEMPTS = 21;
 /**
@@ -137,7 +137,8 @@ async function resolveCallResult(
     case "skipped":
       return "skipped";
     case "ingested":
-      // If Convex has no record of the run, the API wrote to another database.
+      // The API reported success. If the Convex that this command reads has no matching ingestion run, the API wrote to
+      // another database.
       if (!findRunStartedByCall(await data.lockRuns(), made))
         throw new DatabaseMismatchError(api.address, data.address);
       return { rows: answer.rows, writtenAs: answer.pair };
@@ -153,8 +154,8 @@ async function resolveCallResult(
       const fate = await waitForIngestOutcome(data, made, waiting);
       if (fate.outcome === "succeeded") return { rows: fate.run.rows };
       if (fate.outcome === "never-began") {
-        // If another run has taken the ingest lock, the app skipped this call. Under load, even that response can be
-        // lost, because the app closes a connection that is idle for ten seconds.
+        // If another ingestion run took the ingest lock, the app skipped this call, and its "skipped" response was
+        // lost. That can happen under load, because the app closes a connection that is idle for ten seconds.
         if ((await data.lockRuns()).some(({ id }) => !made.known.includes(id))) return "skipped";
         return { outcome: "failed", note: `the call started no run (${answer.reason}); repeat this command` };
       }

@@ -2,7 +2,8 @@
 
 export const DAY_MS = 86_400_000;
 /**
- * Mean length of a Gregorian month. Both 28 and 31 days round to one such month, and two calendar months round to two.
+ * Length of a "1M" candle interval: the mean Gregorian month. Dividing a time span by it and rounding gives the number
+ * of calendar months, whether they have 28 or 31 days.
  */
 const MONTH_MS = 30.436875 * DAY_MS;
 const UNIT_MS: Readonly<Record<string, number>> = { m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS, M: MONTH_MS };

@@ -27,7 +27,7 @@ const pairResultSchema = z.object({
 });
 export type PairBackfillResult = Readonly<z.output<typeof pairResultSchema>>;
 
-/** Parameters that must match for a backfill to resume an earlier journal. */
+/** Parameters of a backfill. An unfinished backfill is resumed only if its journal records the same values. */
 const scopeSchema = z.object({
   side: z.string(),
   pairs: z.array(z.string()).readonly(),

@@ -40,8 +40,9 @@ export interface MarketData {
 }
 
 /**
- * Wraps a market data reader so that it resolves a pair's alias to the name that the app's API serves and backfills.
- * The worker also stores a few rows under the alias Gold-USDT, whose gaps no backfill can close.
+ * Wraps a market data reader so that a query for a pair's alias reads the rows stored under the pair's canonical name,
+ * which the app's API serves and backfills. The few rows that the worker stores under the alias Gold-USDT are thus
+ * ignored, because no backfill can close their gaps.
  */
 export function withPairAliasesResolved(data: MarketData, pairs: readonly string[]): MarketData {
   const resolve = (pair: string): string => resolvePair(pairs, pair) ?? pair;

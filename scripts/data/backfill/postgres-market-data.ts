@@ -1,6 +1,6 @@
 /**
- * Reads market data from the Postgres of TIMESCALE_URL. Each query opens a connection to the data node, so one query
- * fetches all pairs.
+ * Reads market data from the Postgres database that the app's TIMESCALE_URL names. Each query opens a new connection to
+ * the data node, so all pairs are fetched in one query.
  */
 import { FEED_RECORDS, FEEDS } from "../../../contracts/markets";
 import type { MarketData } from "./market-data";

@@ -28,7 +28,7 @@ export interface SeriesCoverage {
   readonly newest: string | undefined;
   /** The first MAX_LISTED_GAPS gaps that exceed the allowed length. For candles, every missing candle is a gap. */
   readonly gaps: readonly CoverageGap[];
-  /** Total number of gaps, including unlisted ones. */
+  /** Total number of gaps, including those omitted from `gaps`. */
   readonly gapCount: number;
   /** Total number of missing candles. Undefined for other feeds. */
   readonly missing?: number;

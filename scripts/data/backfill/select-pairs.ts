@@ -7,9 +7,9 @@ import { parseList } from "../../command/options";
 const normalizePair = (pair: string): string => pair.replace(/-/g, "").toUpperCase();
 
 /**
- * Returns the named pairs (by default the crypto section), plus the gold section if requested. The result has no
- * duplicates and uses the catalog's spelling.
- * @throws Error that lists every pair that is not in the catalog
+ * Returns the trading pairs given with `--pairs` (by default `markets.crypto`), plus the gold pairs if `--gold` is set.
+ * The result has no duplicates, and spells each pair as the environment's `markets` does.
+ * @throws Error that lists every pair that is not in `markets`
  */
 export function selectPairs(
   markets: Environment["markets"],

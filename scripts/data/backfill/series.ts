@@ -36,7 +36,8 @@ export function analyzeCandleSeries(
     missing += count;
     if (gaps.length < MAX_LISTED_GAPS) gaps.push({ from: toIsoTime(a), to: toIsoTime(b), missing: count });
   };
-  // At the window's start, count only whole intervals: the candle that was open then started before the window.
+  // Round down when counting the candles missing before the first stored one: the candle that was open at the window's
+  // start began before the window, so it is not expected.
   for (const [index, open] of times.entries())
     recordGap(
       index === 0 ? from : times[index - 1],

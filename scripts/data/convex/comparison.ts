@@ -1,4 +1,7 @@
-/** Compares a snapshot with a running Convex: without an export (validate), or byte by byte with one (diff). */
+/**
+ * Compares a snapshot with a running Convex, either by querying counts and samples (`gvfx data validate`), or by
+ * exporting the instance and comparing every byte (`gvfx data diff`).
+ */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { silentProgress, type Progress } from "../../command/progress";
@@ -18,7 +21,10 @@ const DEFAULT_SAMPLE_SIZE = 100;
 const MAX_LISTED_PROBLEMS = 5;
 
 export interface ComparisonOptions {
-  /** Tables that the platform requires. The report marks them, and flags the empty ones. */
+  /**
+   * Tables from `dataMove.criticalTables`. The report labels them "critical", and flags those that are empty in the
+   * snapshot.
+   */
   readonly criticalTables?: readonly string[];
   /** Number of oldest, and of newest, documents per table that are compared field by field. @default 100 */
   readonly samples?: number;

@@ -16,14 +16,20 @@ import { exportSnapshot } from "./export";
 import { importSnapshotWithCli, importSnapshot, readImportTargetContents } from "../../systems/convex/import";
 import { ConvexInstance } from "../../systems/convex/instance";
 
-/** Test data set. It contains every Convex value type, and is large enough for a three-part upload. */
+/**
+ * Parameters of the generated test data set. It contains every Convex value type, and is large enough that its import
+ * is uploaded in three parts of up to 5 MiB.
+ */
 const DATASET = { seed: 20_261_223, bytes: 12 * 2 ** 20, files: 12 };
 const TEST_VARIABLE_NAME = "GVFX_CONFORMANCE";
 
 export interface ConformanceOptions {
   /** Folder for the checks' working files. */
   readonly folder: string;
-  /** Path of a checkout with Convex functions, which are deployed as in a data move. */
+  /**
+   * Path of a source checkout whose Convex functions are deployed to the instance under test, as when the app's data is
+   * moved to Nomad.
+   */
   readonly functions: string;
   /** INSTANCE_SECRET. If given, an admin key derived from it is checked too. */
   readonly secret?: string;

@@ -19,7 +19,10 @@ export interface ConvexDependencies {
   readonly signal?: AbortSignal;
   /** Receives each line that the Convex CLI prints. */
   readonly say?: (line: string) => void;
-  /** Resolves a side's Convex address and credentials. @default read from the environment */
+  /**
+   * Resolves the address and credentials of Convex on the legacy host or on Nomad.
+   * @default read from the environment
+   */
   readonly access?: (connection: Connection, side: CutoverSide) => ConvexAccess | Promise<ConvexAccess>;
 }
 

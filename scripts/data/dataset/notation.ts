@@ -44,7 +44,8 @@ export function serializeFloat(value: number): string {
   const plain = String(value);
   const size = Math.abs(value);
   if (value === 0 || (size >= 1e-5 && size < 1e16)) {
-    // JavaScript uses no exponent from 0.000001 upwards, so within these bounds its digits match ryu's.
+    // In this range, String() uses no exponent (it does so only below 0.000001), so its digits match those of ryu, the
+    // float formatter of `convex export`.
     return plain.includes(".") ? plain : `${plain}.0`;
   }
   return value.toExponential().replace("e+", "e");

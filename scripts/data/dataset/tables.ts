@@ -172,8 +172,8 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
 ];
 
 function addSystemFields(text: string, id: string, creationTime: string): string {
-  // "_creationTime" and "_id" sort after uppercase and before lowercase names, and no field here starts with an
-  // uppercase letter.
+  // Prepending "_creationTime" and "_id" keeps the fields sorted by name: "_" sorts before lowercase letters, and no
+  // generated field starts with an uppercase letter.
   return `{"_creationTime":${creationTime},"_id":"${id}",${text.slice(1)}`;
 }
 
@@ -190,7 +190,7 @@ export function* generateDocuments(
   for (let index = 0; index < table.minDocuments || written < size; index++) {
     if (table.share === 0 && index >= table.minDocuments) return;
     const id = randomId(random, prefix);
-    // Some creation times are whole milliseconds: 1767225600000.0.
+    // Make every fourth creation time a whole number, to cover floats that are written like 1767225600000.0.
     const creationTime = serializeFloat(1_767_225_600_000 + index + (index % 4) * 0.25);
     const line = table.document(random, index, {
       id,

@@ -32,8 +32,8 @@ export function describeRestoreFailure(
   const { request, folder, environment } = plan;
   const again = inPlaceRestoreCommandLine(gvfx, environment, request);
   const undo = `${gvfx} data restore --undo --confirm ${environment}`;
-  // If an earlier run's swap was interrupted, the volumes are inconsistent even when this run fails before its own
-  // swap.
+  // If an earlier run was interrupted while swapping volumes, they are still inconsistent. Give the advice for a failed
+  // swap even when this run failed at an earlier step.
   switch (plan.begun && STEPS_BEFORE_SWAP.includes(at) ? "swap" : at) {
     case "stop-backups":
     case "stop-jobs":

@@ -30,7 +30,7 @@ export interface RestoreCommandContext extends CommandContext {
   readonly access: RestoreAccess;
   /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
   readonly markChanged: () => void;
-  /** Whether to continue even if the claims of other procedures cannot be read from Consul. */
+  /** Whether to continue even if Consul cannot be queried for other procedures that are in progress. */
   readonly yes?: boolean;
   /** Command prefix that runs the CLI in this environment, for messages. */
   readonly gvfx: string;
@@ -163,8 +163,8 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
 type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & { readonly to?: readonly string[] };
 
 /**
- * Parses the flags, and rejects those that conflict with `--to <time>`. Commander cannot do so, because `--to <node>`
- * is valid with all of them.
+ * Parses the flags of `data restore`, and rejects those that conflict with `--to <time>`, such as `--at`. Commander's
+ * conflict check cannot be used, because the same flags are valid with `--to <node>`.
  */
 function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
   const names = nodes.map(({ name }) => name);

@@ -14,7 +14,10 @@ export function streamExtractionFolder(folder: string): string {
   return `${folder}/raw/replay`;
 }
 
-/** Returns the folder that holds the fetched stream, whether it came from a snapshot or from the live folder. */
+/**
+ * Returns the folder into which a restore fetches the backup stream (WAL and object versions), whether from a restic
+ * snapshot or from the node that is still receiving it.
+ */
 export function fetchedStreamFolder(folder: string): string {
   return `${streamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
 }
@@ -83,12 +86,14 @@ container=`,
 }
 
 /**
- * Returns a script that writes a stream's live folder as a tar archive, omitting objects newer than the target time. It
- * only reads that folder, so it works on a full or read-only disk.
+ * Returns a script that archives, as tar, the folder in which a node is receiving a backup stream (WAL and object
+ * versions). It omits objects newer than the target time. It only reads that folder, so it works on a full or read-only
+ * disk.
  *
- * The WAL receiver keeps writing meanwhile, so the order matters. The mark (the stream's latest position) is copied
- * first, so the WAL copied afterwards reaches it. The open segment is listed before the complete ones, so a rename
- * cannot hide it. `base` is checked before and after, because gvfx-backup changes it before trimming the folder.
+ * The WAL receiver keeps writing meanwhile, so the order matters. The file with the stream's latest position is copied
+ * first, so the WAL copied afterwards reaches that position. The open WAL segment is listed before the complete ones,
+ * so it is not missed if it is completed and renamed. The file that names the stream's base backup is checked before
+ * and after, because gvfx-backup changes it before deleting old files from the folder.
  * @param into folder on the same node in which to extract the archive.
  * @default write it to standard output
  */

@@ -17,8 +17,8 @@ set client_min_messages = warning; set timezone = 'UTC'; set datestyle = 'ISO'; 
 `;
 
 /**
- * SQL for the row count and the hash over gvfx_md5, each row's MD5. gvfx_md5 is a function call in FROM, because a
- * subquery's column would be computed twice.
+ * SQL for a table's row count and content hash. The enclosing query must define gvfx_md5, each row's MD5, as a function
+ * call in FROM: as a subquery's column, it would be computed twice.
  */
 const COUNT_AND_HASH_SQL =
   `'rows', count(*), 'hash', md5(concat(count(*), ` +

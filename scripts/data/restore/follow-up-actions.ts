@@ -207,8 +207,8 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   const appJobs = APP_JOBS.filter((id) => stopped.includes(id));
   const ids = [...DATA_JOBS, ...appJobs];
-  // Halt trading unless the API is already running. That includes an unregistered API job: after a total loss, the next
-  // deploy starts it.
+  // Halt trading unless the API is already running. Halt even if the API job is not registered, as after the loss of
+  // the whole cluster, because the next deploy starts the API.
   const halts = !facts.some(({ id, state }) => id === JOBS.api && state === "running");
   let halted = false;
   const halt: Step = {
@@ -220,8 +220,8 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
     },
   };
   const procedure: Procedure = {
-    // `--start` does not take the node's restore lock, so it relies on the claim to exclude a running restore, which
-    // would stop these jobs again.
+    // Take the restore's claim (its lock in Consul), so that no running restore can stop these jobs again. `--start`
+    // does not take the restore lock on the node, so nothing else prevents that.
     claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID, false),
     beforeStep: async () => context.markChanged(),
     steps: [
@@ -232,7 +232,8 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
     endState(failed) {
       if (!failed) return { state: "done" };
       if (stopped.length === 0) return { state: "unchanged" };
-      // The app may need a deploy to recover. A deploy starts the API, so it is allowed only once trading is halted.
+      // After a failed `--start`, the app may need a deploy to recover. That deploy starts the API, so allow it only if
+      // no trading halt is outstanding.
       return halts && !halted ? VOLUMES_CONSISTENT_STATE : { state: "half-done", deployable: ["data-plane", "app"] };
     },
   };

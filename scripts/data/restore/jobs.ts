@@ -149,7 +149,8 @@ export class NomadDataJobControl implements DataJobControl {
         ({ length }) => length === 0,
         { ms: API_EXIT_GRACE.milliseconds, everyMs: POLL_INTERVAL.milliseconds },
       );
-      // Signalling fails for an allocation that has just ended. The wait below reports any that is still running.
+      // Ignore errors from SIGKILL, which fails for an allocation that has just ended. `awaitStop` reports any
+      // allocation that is still running.
       await Promise.allSettled(left.map(({ ID }) => this.operator.signalAllocation(ID, "SIGKILL")));
     }
     await this.awaitStop(id, within, isLeft);

@@ -24,7 +24,8 @@ export async function printBackupList(
   const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
   const ranges = recoverableRanges(backups);
   const newest = findNewestRestorePoint(backups);
-  // Without a stream, the recovery point is the start of the base backup, which is earlier than its snapshot's time.
+  // If there is no WAL stream to replay, report the base backup's start as the recovery point. The time of its restic
+  // snapshot is later than the data.
   const dumpedAt = newest && !newest.replay ? manifests.get(newest.id)?.postgres.startedAt : undefined;
   const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTime(newest) : null;
   const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;

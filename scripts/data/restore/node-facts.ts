@@ -25,8 +25,8 @@ export const BEFORE_RESTORE_INFIX = ".before-restore-";
 /** Infix in the name of the data that `--undo` replaced: `<volume>.undone-<timestamp>`. */
 export const UNDONE_VOLUME_INFIX = ".undone-";
 /**
- * File in a restore's folder that holds the swap's timestamp. It exists from before the first rename until after the
- * last.
+ * File in a restore's folder that holds the time at which the restored volumes began to replace the live ones. It
+ * exists from before the first volume is renamed until after the last.
  */
 export const SWAP_TIMESTAMP_FILE = "stamp";
 /** Marker file in a node's volumesRoot that exists while an undo is in progress. */

@@ -46,8 +46,8 @@ export function createRestoreRun(
       const { what, fix } = lockHeldProblem(node, run.owner, parseLockOwner(answer));
       throw new Error(`${what}; nothing was changed; ${fix}`);
     }
-    // After a takeover, remove the dead run's containers and secrets from the other nodes too: it may have read its
-    // backups there.
+    // After taking over a dead run's lock, remove its containers and secrets from the other nodes too, because that run
+    // may have read backups there.
     if (takeOver !== undefined)
       await Promise.all(
         env.nodes

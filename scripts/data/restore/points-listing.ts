@@ -42,8 +42,8 @@ const scriptPreamble = (volumesRoot: string): string => `trap 'exit 141' PIPE
 volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
 
 /**
- * Shell code that prints the latest position (mark) of each live backup stream. It runs before the snapshots are
- * listed, so that the list includes each stream's base backup.
+ * Shell code that prints the latest position of each backup stream that the node is receiving. It runs before `restic
+ * snapshots`, so that restic's output includes each stream's base backup.
  */
 const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*; do
   base=$(cat "$folder/${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder/${STREAM_FILES.mark}") || continue

@@ -16,11 +16,14 @@ import {
 } from "./operations";
 import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "./types";
 
-/** Id of the claim that an in-place restore takes. It is constant, because there is only one data plane to restore. */
+/**
+ * Id of the claim (lock in Consul) that an in-place restore takes. All restores share one id, because there is only one
+ * data plane to restore.
+ */
 export const RESTORE_CLAIM_ID = "restore";
 /**
- * End state once the volumes are consistent. The data plane may be deployed, but not the app, which would start the
- * worker.
+ * End state of an unfinished restore that left no volume partly swapped. It permits a deploy of the data plane, but not
+ * of the app, because that would start the worker.
  */
 export const VOLUMES_CONSISTENT_STATE: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
 
@@ -72,7 +75,8 @@ export async function runRestore(
   const { progress, signal, gvfx } = options;
   const { request, environment } = plan;
   const found: VerificationResults = { files: undefined, fingerprint: undefined, problems: [] };
-  // These records are only for the report. The planner resumes a restore from the marker files on the node.
+  // The step records are used only in the report. An interrupted restore is resumed from the marker files on the node
+  // instead.
   const records: StepRecord[] = [];
   let began = 0;
   const record = (step: string, note: string): void =>
@@ -170,7 +174,10 @@ async function performStep(
   { convexDatabase }: RestoreRunOptions,
   onBytes: (count: number) => void,
 ): Promise<string> {
-  /** Returns the step's note, or throws VerificationFailed if there are problems. */
+  /**
+   * Returns `note`, the summary of a verification step, if the step found no problems. Otherwise throws
+   * VerificationFailed.
+   */
   const proven = (problems: readonly string[], note: string): string => {
     if (problems.length > 0) throw new VerificationFailed(problems);
     return note;

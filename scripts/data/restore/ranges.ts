@@ -2,7 +2,7 @@
 import type { BackupStreamReplay, RestorePoint } from "./types";
 
 export interface BaseBackup extends RestorePoint {
-  /** Id of the snapshot that this one is a copy of. */
+  /** If this restic snapshot was copied from another repository, its id in that repository. */
   readonly original?: string;
   /**
    * The stream that continues this backup; `from` is the earliest time recoverable with it. Absent if the backup
@@ -61,8 +61,8 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
 }
 
 /**
- * Returns the id of a backup stream's newest restic snapshot, from which a restore takes the cluster snapshots. The
- * stream's live folder has no cluster snapshots, and those in the base backup may be a day old.
+ * Returns the id of a backup stream's newest restic snapshot, from which a restore takes the saved state of Nomad,
+ * Consul and Vault. The stream's folder on the node lacks that state, and the base backup's may be a day old.
  */
 function newestSnapshot(streams: readonly BackupStreamSource[], of: string): string | undefined {
   return streams

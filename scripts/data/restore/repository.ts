@@ -76,7 +76,8 @@ export const FAIL_WITH_RESTIC_ERROR_SHELL = `case $problem in
  */
 export function buildOpenRepositoryCommands(repository: ResticRepository, mount = ""): string {
   const { place } = repository;
-  // On a read-only disk, restic keeps retrying its lock instead of failing.
+  // Test whether the disk is writable, so that the script can pass --no-lock if it is not. On a read-only disk, restic
+  // keeps retrying its lock instead of failing.
   const writable =
     place.kind === "local" ? `[ -w ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)} ]` : "true";
   return loadShellScript("scripts/data/restore/open-repository.sh", {

@@ -160,14 +160,14 @@ export function createSshRestoreOperations({
     await (source.node === request.target
       ? on(buildArchiveLiveStreamScript(root, replay, fetchedStreamFolder(folder)))
       : transfer(source.node, buildArchiveLiveStreamScript(root, replay), fetchedStreamFolder(folder), onBytes));
-    // Only a `--beside` restore keeps the cluster snapshots.
+    // Fetch the snapshots of Nomad, Consul and Vault only for a `--beside` restore, because no other mode keeps them.
     if (cluster !== undefined && request.mode === "beside")
       await fetchSnapshot(
         { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
         streamExtractionFolder(folder),
         () => undefined,
       ).catch((error: Error) => {
-        // The environment may have cluster snapshots disabled.
+        // Tolerate a backup without snapshots of Nomad, Consul or Vault: the environment may have disabled them.
         if (!/not found in snapshot/.test(error.message)) throw error;
       });
   }

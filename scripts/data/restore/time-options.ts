@@ -21,7 +21,10 @@ interface TimeParts {
   readonly zone: string;
 }
 
-/** Splits a typed time into its parts. Returns undefined for an unknown format or a nonexistent date or time. */
+/**
+ * Splits a time that the operator entered into its parts. Returns undefined for an unknown format or a nonexistent date
+ * or time.
+ */
 function parseTimeParts(text: string): TimeParts | undefined {
   const { date, minute, second = "00", fraction = "", zone = "" } = TIME_PATTERN.exec(text.trim())?.groups ?? {};
   const wallClock = `${date}T${minute ?? "00:00"}:${second}.${fraction.padEnd(3, "0").slice(0, 3)}`;
@@ -30,7 +33,7 @@ function parseTimeParts(text: string): TimeParts | undefined {
   return { wallClock, hasTimeOfDay: minute !== undefined, zone };
 }
 
-/** Converts a typed time to a Date. Returns undefined if its time zone is missing or ambiguous. */
+/** Converts a time that the operator entered to a Date. Returns undefined if its time zone is missing or ambiguous. */
 function toInstant({ wallClock, zone }: TimeParts): Date | undefined {
   const match = TIME_ZONE_PATTERN.exec(zone);
   if (!match) return undefined;

@@ -18,8 +18,8 @@ export interface BackupStreamReplay {
   /** The stream's id. */
   readonly stream: string;
   /**
-   * Run id of the base backup at which the source's WAL and objects start. The restore point may use a later base
-   * backup.
+   * Run id of the base backup from which `source` holds WAL and objects. It may be older than the base backup that is
+   * restored.
    */
   readonly base: string;
   /** A stream snapshot in the base backup's repository, or the stream's folder on a node. */
@@ -33,12 +33,15 @@ export interface BackupStreamReplay {
   /** The recovery point: what was committed up to this time is restored. Not after `until`. */
   readonly to: Date;
   /**
-   * Id of the stream's newest restic snapshot, from which the cluster snapshots are taken when the source is a live
-   * folder.
-   * @default the base backup's cluster snapshots
+   * Id of the restic snapshot from which the saved state of Nomad, Consul and Vault is taken when `source` is a folder
+   * on a node: the stream's newest snapshot.
+   * @default that state is taken from the base backup
    */
   readonly cluster?: string;
-  /** Size of the source in bytes, for the disk space estimate. @default unknown */
+  /**
+   * Size in bytes of the streamed WAL and objects in `source`, for the disk space estimate.
+   * @default unknown
+   */
   readonly bytes?: number;
 }
 
@@ -138,7 +141,7 @@ export const APP_JOBS: readonly string[] = [JOBS.api, JOBS.worker];
 export interface JobFacts {
   readonly id: string;
   readonly state: "running" | "stopped" | "absent";
-  /** The node that the registered version is pinned to. */
+  /** The node to which the job, as currently registered in Nomad, is pinned. */
   readonly node: string | undefined;
 }
 

@@ -191,7 +191,8 @@ async function descriptorLength(
     const number = (offset: number): number =>
       wide ? Number(record.readBigUInt64LE(offset)) : record.readUInt32LE(offset);
     if (signed && record.readUInt32LE(0) !== DESCRIPTOR_SIGNATURE) continue;
-    // Convex's zip library streams members whose sizes appear only in the central directory.
+    // Accept the ZIP64 placeholder as a 32-bit size: Convex's zip library streams members whose real sizes appear only
+    // in the central directory.
     const isSize = (value: number, size: number): boolean =>
       value === size || (!wide && value === ZIP64_PLACEHOLDER_32);
     if (

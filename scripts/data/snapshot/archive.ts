@@ -131,7 +131,7 @@ class HandleReader extends yauzl.RandomAccessReader {
     position: number,
     callback: (error: Error | null, bytesRead?: number) => void,
   ): void {
-    // A damaged directory can contain any offset.
+    // Validate the read position, because a damaged zip directory can contain any offset.
     if (!Number.isSafeInteger(position) || position < 0)
       return callback(new Error(`it points to byte ${position} of the file, which is out of range`));
     this.handle.read(buffer, offset, length, position).then(

@@ -127,8 +127,8 @@ class CheckerThread {
 let cachedThreadCode: string | undefined;
 
 /**
- * Returns the worker thread's code, bundled on first use like every entry point (scripts/bundle.cjs). It is therefore
- * never stale, and needs no separate build output.
+ * Returns the worker thread's code, which esbuild bundles from the sources on first use. The code is therefore never
+ * stale, and needs no build step.
  */
 function bundleThreadCode(): string {
   if (cachedThreadCode === undefined) {

@@ -98,7 +98,8 @@ class TableDiffer {
     const isEqual = digests[0].hex() === digests[1].hex();
     if (!isEqual) while (ids.nextPartition()) await this.comparePartition(ids, undefined);
     const { table, added, removed, changed, samples } = this;
-    // The id table truncates hashes to 64 bits, so it can miss a difference that the full digests detect.
+    // Throw if the SHA-256 digests of the two tables differ but no differing document was found. That can happen
+    // because documents are compared by hashes truncated to 64 bits.
     if (added + removed + changed === 0 && !isEqual)
       throw new SnapshotError(this.second.path, {
         place: table,

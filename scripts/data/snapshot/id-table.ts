@@ -24,7 +24,10 @@ export interface IdTableOptions {
   readonly mostSlots?: number;
 }
 
-/** Returns the first slot to probe, before masking. It avoids the low bits of `high`, which select the partition. */
+/**
+ * Returns the hash from which an id's first slot is derived, given the two 32-bit halves of the id's fingerprint. It
+ * omits the lowest bits of `high`, because those select the partition and are equal for all its ids.
+ */
 const firstProbeSlot = (high: number, low: number): number => low ^ (high >>> 3);
 
 /** A 64-bit hash of a document id. `low` is never 0, because 0 marks an empty slot. */
@@ -89,7 +92,8 @@ export class IdTable {
   }
 
   /**
-   * Adds a fingerprint. Returns "again" if it was already present, or "elsewhere" if it belongs to another partition.
+   * Adds an id's fingerprint to the table. Returns "new" if it was added, "again" if it was already present, or
+   * "elsewhere" if it belongs to a partition that a later pass handles.
    */
   add(high: number, low: number): LookupResult {
     const seen = this.find(high, low);

@@ -15,7 +15,7 @@ export interface LineProblem {
   readonly what: string;
   /** Grouping key: problems of the same kind are counted together. */
   readonly kind: string;
-  /** Number of further, unlisted problems of this kind in the block. */
+  /** Number of further problems of this kind in the block of lines, which are counted but not reported individually. */
   more: number;
 }
 

@@ -99,7 +99,7 @@ export class DocumentScanner {
       let byte = bytes[this.at];
       const object = kinds[depth] === OBJECT;
       if (byte === (object ? CLOSE_OBJECT : CLOSE_ARRAY)) {
-        // scanSeparator has already rejected a trailing comma.
+        // Accept the closing bracket without checking for a trailing comma, which scanSeparator has already rejected.
         this.at++;
         if (depth === 0) break;
         depth--;

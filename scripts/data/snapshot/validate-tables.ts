@@ -48,7 +48,7 @@ export async function checkTableList(reading: ValidationContext, { list, tables 
   const read = await readMemberOrReportCorruption(reading, list, () =>
     forEachLine(readMemberContents(reading.archive, list, reading.signal), check, reading.advance),
   );
-  // If the list is corrupt, a table that seems unlisted may be in the unreadable part.
+  // If the table list is corrupt, do not report tables that are missing from it: they may be in its unreadable part.
   if (read === undefined) return;
   for (const [name, member] of tables)
     if (!names.has(name))
@@ -104,7 +104,8 @@ export async function checkSchema(
     ),
   );
   if (read === undefined || (first !== undefined && ACCEPTED_SCHEMAS.has(first))) return;
-  // Old backends wrote the inferred schema as a quoted string.
+  // A schema that starts with a quote identifies an export by an old Convex backend, which wrote the inferred schema as
+  // a quoted string.
   const isOld = first?.startsWith('"') === true;
   reading.problems.add(place, {
     place,

@@ -21,7 +21,7 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
     try {
       new Encrypter().addRecipient(recipient);
     } catch {
-      // Do not print the value: it may be a private key.
+      // Do not print the invalid recipient: the operator may have passed a private key by mistake.
       throw new ProblemError(
         "kit-recipient",
         { index },

@@ -38,8 +38,8 @@ export async function collectKitContents(connection: Connection, now: Date): Pro
     );
   const cutover = await readCutoverRecords(connection);
   const revision = await readGitRevision();
-  // Check that the files are unchanged: a direct run of Terraform or cdktf takes no claim, so it may have modified them
-  // meanwhile.
+  // Check that the kit's files have not changed since they were read. Terraform or cdktf, if run directly, bypasses the
+  // CLI's lock in Consul and may have modified them.
   if (!isDeepStrictEqual(files, readCompleteFiles(env)))
     throw incompleteKitError("the files changed while it was collected", "wait for the deploy, and repeat the command");
   return {

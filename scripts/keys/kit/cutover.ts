@@ -54,7 +54,8 @@ export async function restoreCutoverRecords(
   const consul = openConsul(connection);
   const lines: string[] = [];
   for (const key of listCutoverKeys(connection).filter((known) => Object.hasOwn(keys, known))) {
-    // No worker may start before the operator has restored the data, and checked that no other worker runs.
+    // Restore the worker's owner key as "nobody": no worker may start before the operator has restored the data, and
+    // checked that no other worker runs.
     const value = key === workerOwner ? "nobody" : keys[key];
     if (await consul.write(key, value, undefined))
       lines.push(`created in Consul: ${key}${key.endsWith(".record") ? "" : ` = ${value}`}`);

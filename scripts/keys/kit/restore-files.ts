@@ -10,8 +10,8 @@ import { conflictError, type OnConflict } from "./conflict";
 import { isEmptyTerraformState, isStateFile, listKitPaths, parseTerraformState } from "./files";
 
 /**
- * Writes a kit's files to disk. The environment is loaded only to authorize a path outside the working directory,
- * because its file may itself be in the kit.
+ * Writes a kit's files to disk. The environment file may itself be in the kit, so it is loaded only when needed: to
+ * authorize a path outside the working directory.
  * @returns one status line per file
  */
 export function restoreFiles(

@@ -31,8 +31,8 @@ export function createAclBootstrapClient(
     isManagementToken: async (token) => new NomadAcl(await endpoint(token)).hasManagementToken(),
     async resetIndex() {
       const { status, text } = await new NomadAcl(await endpoint("")).bootstrap();
-      // A 200 response means that this request created a management token, so the body is not printed. The rotation's
-      // last step deletes that token.
+      // A 200 response means that the bootstrap request unintentionally created a management token. Do not print the
+      // body, which contains that token. The rotation's last step deletes it.
       if (status === 200)
         throw new Error(
           "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +
@@ -47,8 +47,8 @@ export function createAclBootstrapClient(
       return Number(index);
     },
     async open(index, token) {
-      // The leader must be an app node. The environment has no SSH login for the witness, whose host key the deploy
-      // generates.
+      // Move Nomad's leadership to an app node if necessary, because the reset file is written on the leader over SSH.
+      // The environment has no SSH login for the witness server, whose host key the deploy generates.
       const nomad = new NomadOperator(await endpoint(token));
       const servers = await nomad.servers();
       if (!appNodes.includes(servers.find(({ leader }) => leader)?.name ?? "")) {
@@ -59,7 +59,7 @@ export function createAclBootstrapClient(
           );
         await nomad.transferLeadership(next.id);
       }
-      // Write the file on both app nodes, because the leadership may move before the deploy.
+      // Write the ACL bootstrap reset file on both app nodes, because Nomad's leadership may move before the deploy.
       for (const node of appNodes) await onNode(node, `umask 077; printf %s ${index} >${quoted(file)}`);
     },
     async close() {

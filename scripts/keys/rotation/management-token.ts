@@ -68,7 +68,8 @@ export async function planManagementTokenRotation({
     await world.close();
     await world.open(await world.resetIndex(), before);
     try {
-      // Apply only these targets: while the new secret is unknown, a full plan would query Nomad without a token.
+      // Apply only the bootstrap secret and the ACL bootstrap resource: while the new secret is unknown, a full plan
+      // would query Nomad without a token.
       await deployer.apply("foundation", {
         targets: [...currentSecretAddresses(deployer), ...deployer.addresses("foundation", /\/acl\/bootstrap$/)],
       });
@@ -98,7 +99,10 @@ function currentSecretAddresses(deployer: TerraformDeployOperations): readonly s
   return deployer.addresses("foundation", /\/acl\/secret(-\d+)?$/);
 }
 
-/** Returns whether an earlier run wrote the token's next generation but did not finish deploying it. */
+/**
+ * Returns whether an earlier rotation selected a new management token in the rotation file, but did not finish
+ * deploying it.
+ */
 async function wasInterrupted(deployer: TerraformDeployOperations): Promise<boolean> {
   const deployed = (await deployer.deployed("foundation")).filter((address) =>
     /^random_bytes\.acl_secret/.test(address),

@@ -56,7 +56,7 @@ export async function planSharedKeyRotation(
     return planDeploys(rotating);
   }
   say(`resuming ${inProgress.map((key) => `${sharedKeyCliName(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
-  // The last recorded step may be undeployed, or only partly deployed.
+  // Repeat the deploy of the last step in the rotation file, which may be undeployed or only partly deployed.
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
   /**

@@ -5,7 +5,7 @@ import { requireNoUndeployedChanges } from "./shared-keys";
 
 interface TokenHolder {
   readonly stack: StackId;
-  /** Matches the construct paths of the holder's tokens. */
+  /** Matches the construct paths of the ACL token resources that are replaced for this token holder. */
   readonly paths: RegExp;
   /** Returns instructions for distributing the new token. */
   readonly then: (deployer: TerraformDeployOperations) => string;
@@ -79,7 +79,10 @@ export const TOKEN_HOLDER_NAMES = Object.keys(TOKEN_HOLDERS) as readonly TokenHo
 export interface TokenRotationOptions {
   readonly deployer: TerraformDeployOperations;
   readonly say: (line: string) => void;
-  /** Returns whether the legacy worker holds the worker lease, with the token that would be revoked. */
+  /**
+   * Returns whether the legacy worker holds the worker lease. If so, it depends on a Consul token that the rotation
+   * would revoke.
+   */
   readonly legacyHolds: () => Promise<boolean>;
   /**
    * Receives the cutover operator's new Consul token. This command may have taken its claim with the old token, which

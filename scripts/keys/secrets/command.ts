@@ -58,8 +58,8 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
   command
     .command("init")
     .description("generate or prompt for missing secrets; existing ones are kept")
-    // Not named --env-file: Node 20 intercepts that flag in any position, and would load the file into this process's
-    // environment.
+    // The option is named --dotenv instead of --env-file, because Node 20 intercepts --env-file in any position, and
+    // would load the file into this process's environment.
     .option(
       "--dotenv <path>",
       "read secrets from a file of KEY=value lines, such as legacy's .env; - is standard input",

@@ -48,7 +48,7 @@ export function readSecretInput(
 /** Lists the .env file's non-secret settings that differ from the platform's. They are not imported. */
 export function describeSettingDifferences(env: Environment, { dotenv }: SecretInput): string[] {
   if (!dotenv || env.legacy.retired) return [];
-  // Compare partially: the file may be only one of legacy's .env files, or hold only secrets.
+  // Compare only the keys that the file sets: it may be only one of legacy's .env files, or hold only secrets.
   return formatDifferences(compareSettings(dotenvVariables(dotenv), env, { partial: true }));
 }
 

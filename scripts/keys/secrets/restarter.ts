@@ -30,8 +30,8 @@ export function createJobRestarter(connection: Connection): JobRestarter {
 
   const passing = (service: string) =>
     consul.serviceInstances(service, `Consul's health of ${service}`, { passing: true });
-  // Nomad does not replace a system job's stopped allocation. A later evaluation does, once the stop has been
-  // scheduled.
+  // Triggers a job evaluation once Nomad has scheduled an allocation's stop. Without that evaluation, Nomad does not
+  // replace a system job's stopped allocation.
   const replaceStopped = async (job: string, allocation: string): Promise<void> => {
     await pollUntil(
       () => nomad.desiredAllocations(job),
@@ -48,7 +48,7 @@ export function createJobRestarter(connection: Connection): JobRestarter {
         ...servicesOf(job).map(passing),
       ]);
       if (!registered || registered.Stop) return [];
-      // Nomad registers a service under an id that contains the allocation's id.
+      // Match Consul service instances to allocations by id: Nomad includes the allocation's id in the service's id.
       const there = allocations.map(({ id, runs }) => ({
         id,
         healthy: runs && services.every((instances) => instances.some(({ Service }) => Service.ID.includes(id))),

@@ -161,7 +161,10 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
   return { written, restarted, scheduled: PERIODIC_JOBS.filter((job) => readers.includes(job)) };
 }
 
-/** Checks that the secrets exist and their readers are healthy. @returns the new values */
+/**
+ * Checks that the secrets exist, and that the jobs that read them are healthy.
+ * @returns the secrets' new values
+ */
 async function prepareValues(
   fields: readonly string[],
   { env, store, restarter, given }: RotateOptions,
@@ -235,8 +238,8 @@ const listJobs = (replicas: readonly Replica[]): JobName[] =>
   RESTART_ORDER.filter((job) => replicas.some((replica) => replica.job === job));
 
 /**
- * Restarts jobs in rounds, one replica of each job per round. After a shared secret has changed, old and restarted
- * clients can therefore each reach a server with a matching value, in every round but the last.
+ * Restarts jobs in rounds, one replica of each job per round. Until the last round, some servers therefore still have a
+ * rotated secret's old value and some its new value, so that both old and restarted clients can authenticate.
  */
 class RollingRestart {
   private readonly replicas: Replica[] = [];
