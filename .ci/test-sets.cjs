@@ -3,7 +3,10 @@
  * Assigns test files to CI jobs. The assignment is fixed: it does not depend on the clock or on the machine's speed.
  */
 
-/** Program tests that are too slow for every commit, or that test the lab's doubles and rendered pages. */
+/**
+ * Tests that run on a schedule only: they are too slow for every commit, or cover the lab's test doubles and rendered
+ * pages.
+ */
 const SCHEDULED_PROGRAMS = [
   "data/backfill/",
   "data/backup/mirror.",
@@ -22,7 +25,10 @@ const APP_PROGRAMS = ["lab/convex/app-functions."];
 
 const labSet = (...names) => ({ script: "test:e2e", only: names.map((name) => `e2e/${name}.`) });
 
-/** `script` is an npm script. `only` and `except` are path prefixes below __tests__. Each lab set gets a new lab. */
+/**
+ * The test sets, by CI trigger and name. A set runs the npm script `script`, limited by the path prefixes (below
+ * __tests__) in `only` and `except`. Each set that uses a lab gets a new one.
+ */
 module.exports = {
   /** Run by .ci/run. */
   commit: {

@@ -1,6 +1,6 @@
 /**
- * Environment variables that make the app store data in the Postgres database at TIMESCALE_URL. Both are on unless an
- * environment's `tuning` turns them off, as in the app's own deployment.
+ * The two environment variables that make the app store data in the Postgres database at TIMESCALE_URL. Both are on, as
+ * in the app's own deployment, unless an environment's `tuning` turns them off.
  */
 
 export const STORE_SWITCHES = {

@@ -86,7 +86,7 @@ const bucketSchema = z.object({
 
 const clusterSnapshotSchema = z.discriminatedUnion("taken", [
   z.object({ taken: z.literal(true), bytes: nonNegativeInteger, sha256 }),
-  /** `reason` tells the operator what prevented the snapshot and where to enable it. */
+  /** A Nomad, Consul or Vault snapshot that was not taken. `reason` tells the operator why, and where to enable it. */
   z.object({ taken: z.literal(false), reason: z.string().min(1) }),
 ]);
 
@@ -175,7 +175,7 @@ export interface BackupStatus {
    * have moved to another node's volume too.
    */
   readonly dataNode?: string;
-  /** Node whose volume holds `repository`. Equals `dataNode` while only one app node is left. */
+  /** Node whose volume holds the restic repository. It is the data node only while the other app node is down. */
   readonly node?: string;
   /** The id of the restic repository that each node is expected to have, as `NODE=ID` pairs separated by spaces. */
   readonly repositories?: string;

@@ -6,8 +6,8 @@ export interface Write {
   /** Path in the syntax of the app's router: `:name` matches one segment. */
   readonly path: string;
   /**
-   * The slow operation that the handler waits for, if it can exceed the ordinary timeout. Omitted if the handler makes
-   * only a few database reads and writes.
+   * Description of the slow operation that the route's handler waits for. If set, the gateway gives the route the long
+   * timeout. Omitted if the handler makes only a few database reads and writes.
    */
   readonly long?: string;
   /** Set if the handler can send an order without `reduceOnly`. A trading halt blocks such routes. */

@@ -22,8 +22,8 @@ export const LONGEST_CALL = Duration.minutes(20);
 export const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"] as const;
 
 /**
- * Path of the backfill route, the only state-changing route for which a caller may choose whether the gateway sends it
- * to legacy or to Nomad. It loads market data and affects no orders.
+ * Path of the backfill route, the only state-changing route for which a request header may choose whether the gateway
+ * sends it to the legacy host or to Nomad. It loads market data and affects no orders.
  */
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 
@@ -39,7 +39,9 @@ export const WRITES: Readonly<Record<GatewayService, readonly Write[]>> = {
 
 export interface LongRoute {
   readonly service: GatewayService;
-  /** The long timeout applies only to this method. Reading the same path is an ordinary call. */
+  /**
+   * HTTP method that gets the long timeout. Other methods on the route's path, such as GET, get the ordinary timeout.
+   */
   readonly method: Write["method"];
   /** Anchored regular expression on the path. */
   readonly path: string;

@@ -72,8 +72,8 @@ export function nomadJwksUrl(domain: string): string {
 export const LOCAL_JWKS_URL = `https://127.0.0.1:${CLUSTER_PORTS.nomadHttp}/.well-known/jwks.json?stale`;
 
 /**
- * Node metadata that marks the two app nodes in an adopted cluster, where the operator controls the node classes and
- * may have other clients.
+ * Node metadata that marks the two app nodes in a pre-existing (adopted) Nomad cluster. Node classes cannot mark them
+ * there, because the operator controls the classes and may have other clients.
  */
 export const APP_NODE_META = { key: "gvfx_role", value: "app" } as const;
 

@@ -106,8 +106,9 @@ const MINIO_TAGS: ReadonlyMap<string | null, string> = new Map([
 ]);
 
 /**
- * Returns the image repository that a pinned digest belongs to. A MinIO digest from an older lock file keeps MinIO's
- * repository until its fork, Silo, is pinned, because the nodes still have the MinIO image.
+ * Returns the image repository that a pinned digest belongs to. This is `repository`, except for a MinIO digest in an
+ * older lock file: it keeps MinIO's repository instead of that of the Silo fork, because the nodes still have the MinIO
+ * image.
  */
 export function pinnedRepository(repository: string, { digest, source }: LockedImage): string {
   return repository === SILO.image && digest !== null ? (MINIO_TAGS.get(source) ?? repository) : repository;

@@ -18,8 +18,8 @@ export interface KvPaths {
   readonly evidence: string;
   /**
    * Consul key of the claims: records of running procedures, which block conflicting commands
-   * (docs/decisions/0016-claims.md). The key keeps its name from an earlier release, in which only a data move took a
-   * claim, so that current claims also block that release's commands.
+   * (docs/decisions/0016-claims.md). The key's name dates from a release in which only a data move took a claim. It is
+   * kept so that current claims also block that release's commands.
    */
   readonly claims: string;
 }

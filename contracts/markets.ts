@@ -20,7 +20,7 @@ export interface FeedRecord {
   readonly table: string;
   /** Field that holds a row's timestamp. */
   readonly time: string;
-  /** Whether the app has a query that lists the feed's rows by pair and time. If false, it cannot list them at all. */
+  /** Whether the app can list the feed's rows by pair and time. If false, the app has no query that lists them. */
   readonly listed: boolean;
   /**
    * Whether the exchange serves the feed's history, so that it can be backfilled. If false, only live data is
@@ -28,8 +28,8 @@ export interface FeedRecord {
    */
   readonly past: boolean;
   /**
-   * Default for the longest allowed gap between rows. For a live-only feed, it must be shorter than every environment's
-   * `coverage.live`.
+   * Default for the longest allowed time between two rows of the feed. For a feed that cannot be backfilled, it must be
+   * shorter than the window that is checked, every environment's `coverage.live`.
    */
   readonly silence: string;
 }
@@ -87,7 +87,7 @@ export function hasPair(pairs: readonly string[], pair: string): boolean {
   return resolvePair(pairs, pair) !== undefined;
 }
 
-/** Returns all pairs of the catalog, gold first. */
+/** Returns all trading pairs of the market catalog: those of the gold section, then those of the crypto section. */
 export function allPairs(catalog: MarketCatalog): string[] {
   return [...catalog.gold, ...catalog.crypto];
 }
@@ -112,8 +112,8 @@ export function catalogErrors(catalog: MarketCatalog): string[] {
 }
 
 /**
- * Returns the app's environment variables for a catalog. `override` replaces the full list of pairs in
- * BINGX_MARKET_DATA_PAIRS.
+ * Returns the environment variables that pass a market catalog to the app.
+ * @param override the pairs to ingest from BingX (BINGX_MARKET_DATA_PAIRS); by default, all pairs of the catalog
  */
 export function catalogEnv(catalog: MarketCatalog, override?: readonly string[]): Record<string, string> {
   return {

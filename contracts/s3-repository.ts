@@ -29,7 +29,7 @@ const PROVIDER_ENDPOINTS: readonly RegExp[] = [
 
 /**
  * Parses a restic S3 repository address.
- * @throws Error whose message is phrased to follow the field's name
+ * @throws Error with a message such as "has no host…", which the caller prefixes with the name of the setting
  */
 export function parseS3Repository(text: string): S3Repository {
   const [, scheme, host, path] = ADDRESS_PATTERN.exec(text) ?? [];

@@ -25,7 +25,7 @@ export interface Secret {
 /** Secrets of the app that this platform requires although the app's contract does not. */
 const REQUIRED_BY_PLATFORM: ReadonlySet<string> = new Set(["API_TOKEN", "TIMESCALE_URL"]);
 
-/** Jobs that call the API's authenticated routes without being a service of the app. */
+/** Platform jobs (not part of the app) that call the API's authenticated routes, and therefore read API_TOKEN. */
 const API_CALLERS: readonly JobName[] = [JOBS.guardian];
 /** Path of API_TOKEN, which both the API and its callers read. */
 const API_TOKEN_PATH = "app/api-token";
@@ -69,7 +69,10 @@ function appSecrets(): Secret[] {
  * BACKUP_KEY. The previous keys open a restic repository that no backup run has switched to the current key yet.
  */
 export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
-/** Number of previous backup keys to keep. This many rotations can occur while S3 is unreachable. */
+/**
+ * Number of previous backup keys to keep. The S3 copy stays readable through this many key rotations while S3 is
+ * unreachable.
+ */
 export const BACKUP_KEYS_KEPT = 5;
 
 /** Secrets for sending alerts. An environment's `alerts` section determines which of them it needs. */

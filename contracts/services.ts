@@ -76,7 +76,8 @@ const SERVICES = {
     job: "gvfx-gateway",
     registers: ["gvfx-frontend", "gvfx-api", "gvfx-rl-service"],
     system: true,
-    // The gateway serves its metrics on the RL service's port, its only port that users cannot reach.
+    // The gateway serves its own metrics on its listener for the RL service, the only one that the app's users cannot
+    // reach.
     metrics: ["gvfx-rl-service", "/.gvfx/metrics"],
   },
   guardian: { job: "gvfx-guardian", registers: ["gvfx-guardian"], metrics: ["gvfx-guardian", "/metrics"] },
@@ -143,7 +144,8 @@ export function containerOf(key: ContainerKey): Container {
   return getServiceRecord(key).container!;
 }
 /**
- * Keys of the add-on jobs: single-container services and optional jobs. No other job in their stack depends on them.
+ * Keys in SERVICES of the single-container services and the optional jobs. No other job in their Terraform stack
+ * depends on these jobs.
  */
 export const ADDED_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container ?? getServiceRecord(key).onlyWith);
 /** Builds a record with one value for each single-container service. */
@@ -196,7 +198,7 @@ export function allocationServiceName(service: GatewayService): string {
 }
 
 /**
- * Default ports of the services. An environment may change the data plane's ports; the app's contract fixes those of
+ * Default ports of the services. An environment may change those of Convex, Postgres and MinIO. The app fixes those of
  * the frontend, the API and the RL service.
  */
 export const DEFAULT_PORTS = {
@@ -243,8 +245,8 @@ export const CONVEX_BUCKETS = {
 } as const;
 
 /**
- * Consul KV keys that control who runs the worker and where traffic is routed. The owner and lease keys are siblings,
- * so that one transaction covers both.
+ * Consul KV keys that control who runs the worker and where traffic is routed. `worker-owner` and `worker-lease` are in
+ * the same folder, so that one Consul transaction covers both.
  */
 export const CUTOVER_KEYS = {
   workerOwner: "worker-owner",

@@ -62,12 +62,14 @@ export const WORKER_START = Duration.seconds(5);
  */
 export const KILL_AND_VERIFY = Duration.seconds(1);
 
-/** Longest time without a worker when a node is lost, even if it was Nomad's leader. */
+/**
+ * Longest allowed time without a running worker after the worker's node is lost, even if that node was Nomad's leader.
+ */
 export const LONGEST_GAP = Duration.seconds(45);
 
 /**
- * Time limits that the platform guarantees in the failure drill's scenarios, in addition to never running two workers
- * at once. The ids match those of the margins in docs/reference/drill.md.
+ * Guaranteed limits on the time without a worker (gap) or with two (overlap) in the failure drill's scenarios. The ids
+ * match those in docs/reference/drill.md.
  */
 export const PROMISES: readonly { readonly id: string; readonly what: string; readonly most: Duration }[] = [
   {

@@ -12,5 +12,8 @@ export const TRADING_STATE_PATH = "/.gvfx/trading";
  */
 export const HALTED_STATUS = 423;
 
-/** The app's configuration route, which can also clear the kill switch. */
+/**
+ * The app's route for its trading agent's configuration. The gateway watches it during a halt, because saving the
+ * configuration can clear the kill switch.
+ */
 export const AGENT_CONFIG_PATH = "/agent/config";

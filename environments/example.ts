@@ -61,8 +61,8 @@ export const production = withDefaults({
     consulTag: "tag:consul",
     vaultTag: "tag:vault",
   },
-  // The rotation and CA files named here never exist, so those that an operator commits for production cannot affect
-  // the example.
+  // Use a rotation file and a CA file that never exist, so that the files an operator commits for production cannot
+  // affect the example.
   nomad: { rotationFile: "environments/example.rotation.json", authorityFile: "environments/example.ca.pem" },
   lease: { fallback: { authority: { pem: CONSUL_CA_PEM } } },
   consul: { address: "https://100.64.0.21:8501", servers: ["100.64.0.21", "100.64.0.22", "100.64.0.23"] },

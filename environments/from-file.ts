@@ -64,7 +64,7 @@ function selectExportedEnvironment(exported: unknown, file: string): unknown {
   );
 }
 
-/** Returns whether a value has the basic shape of an environment. It is validated later. */
+/** Returns whether a value looks like an environment: an object with `name` and `nodes`. Does not validate it. */
 function isEnvironment(value: unknown): boolean {
   return typeof value === "object" && value !== null && "name" in value && "nodes" in value;
 }

@@ -95,7 +95,7 @@ export const labWithoutTailnet: EnvironmentInput = {
     postgresExporter: `${REGISTRY}/postgres-exporter`,
     ...byContainer((_, key) => `${REGISTRY}/${String(key).toLowerCase()}`),
   },
-  // Images are on the nodes before a job needs them, and start in seconds.
+  // A short deployment deadline is enough: the lab's images are already on the nodes, and start in seconds.
   rollout: { healthyDeadline: "90s" },
   // memoryMax leaves room to run the real app (GVFX_APP_SOURCE) in place of its test doubles.
   resources: {
@@ -116,7 +116,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     },
     worker: {
       ...production.tuning.worker,
-      // The guardian detects a second worker within three runs of the app's data source monitor.
+      // Run the app's data source monitor every minute, because the guardian needs up to three of its runs to detect a
+      // second worker.
       DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",
       BINGX_BASE_URL: `http://${EXCHANGE}:8080`,
       BINGX_WS_URL: `ws://${EXCHANGE}:8080/ws`,
@@ -125,10 +126,10 @@ export const labWithoutTailnet: EnvironmentInput = {
     rlService: production.tuning.rlService,
   },
   coverage: {
-    // 24 hours of history cover three funding settlements, and as many candles as three requests to the exchange
-    // return.
+    // 24 hours of history exercise a backfill of three funding settlements, and of three pages of candles from the
+    // exchange.
     history: "24h",
-    // The test doubles ingest only this interval.
+    // The lab's test doubles ingest only one-minute candles.
     intervals: ["1m"],
     live: "3m",
     // The worker's test double writes every pair and feed within 7 to 25 s. The allowed gaps are twice that, plus the
@@ -189,22 +190,22 @@ export const labWithoutTailnet: EnvironmentInput = {
       stopFrontend: "scripts/stop-frontend.sh",
     },
     convexUrl: "http://100.127.0.61:3210",
-    // Only the platform's API reads TradingView's test double, so its URL differs. End-to-end tests add LAB_TICK_FOLDER
-    // to legacy's env file.
+    // Variables that may differ between the legacy host and the platform. Only the platform's API uses TradingView's
+    // test double, and end-to-end tests add LAB_TICK_FOLDER to the legacy host's env file.
     acceptedDifferences: ["TRADINGVIEW_PROFILE_URL", "LAB_TICK_FOLDER"],
   },
   dataMove: {
     ...production.dataMove,
     // The Convex double does not run the app's functions. Set GVFX_APP_SOURCE or --app-source to use the real ones.
     app: { from: "folder", folder: "lab/convex-app" },
-    // The legacy host's container does not resolve Consul's names.
+    // Use an IP address, because the legacy host's container cannot resolve Consul DNS names.
     convexUrl: "http://100.127.0.11:3210",
     envFiles: ["backend/.env"],
     timescale: { host: "127.0.0.1", port: 5433, database: "legacy", schema: "public" },
     room: "1GiB",
     ordersWithin: "30s",
-    // A short quiet period still detects a running worker: its test double writes every 100 ms, and begins an ingestion
-    // run every ten seconds.
+    // Watching Convex for writes for 5 s is enough to detect a worker that was not stopped: its test double writes
+    // every 100 ms, and begins an ingestion run every ten seconds.
     quietFor: "5s",
     writesWithin: "60s",
     criticalTables: ["agent_configurations", "ingestion_runs"],

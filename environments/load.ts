@@ -38,9 +38,8 @@ function selectProductionExport(exported: {
 
 const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, lab };
 /**
- * Variants of the lab, which can be selected by name but are not listed as environments. Most share the lab's name and
- * Terraform state: those after a node loss, without a tailnet, behind exit nodes, and with S3. The variants with legacy
- * on an app node and with existing machines are separate labs.
+ * Variants of the lab, which can be selected by name but are not listed as environments. All share the lab's name and
+ * Terraform state, except "lab-legacy-on-server-1" and "lab-existing-machines", which are separate labs.
  */
 const LAB_VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-without-server-1": labWithoutServer1,
@@ -194,8 +193,8 @@ function loadFromPath(path: string): Environment {
  * @param names the other registered environments
  */
 function requireNothingShared(own: EnvironmentIdentity, names: readonly string[]): void {
-  // Outside a checkout, the package's environments are only examples, and are skipped. So are invalid environments,
-  // which cannot be loaded.
+  // Compare with the registered environments only in a checkout: in an installed package they are just examples. Skip
+  // invalid environments, which cannot be loaded.
   const others = (IN_CHECKOUT ? names : []).flatMap((name) => {
     const { data } = environmentSchema.safeParse(withDefaults(ENVIRONMENTS[name]), { jitless: true });
     return data ? [environmentIdentity(name, data)] : [];

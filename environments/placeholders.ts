@@ -23,8 +23,8 @@ const CONNECTED_SECTIONS = /^(nodes|witness|nomad|consul|vault|images)\b/;
 const exampleValues = [...collectStrings(production), ...collectStrings(staging)].map(({ value }) => value);
 const exampleKeys = new Set(exampleValues.filter((value) => PUBLIC_KEY_PREFIX.test(value)));
 /**
- * Placeholder addresses, including the two that occur only in production.ts. That file is not imported, because the
- * operator may have edited it.
+ * IP addresses of the example environments. The two that occur only in production.ts are repeated here rather than
+ * imported, because the operator may have edited that file.
  */
 const exampleAddresses = new Set([
   ...exampleValues.filter((value) => MACHINE_ADDRESS.test(value)),
@@ -33,8 +33,9 @@ const exampleAddresses = new Set([
 ]);
 
 /**
- * Returns the values of an environment that are still placeholders. A real address can equal an example address by
- * chance, so an address counts only if its own section, `nodes` or `lease` (Consul's CA) contains another placeholder.
+ * Returns the values of an environment that are still placeholders. A real IP address can equal an example address by
+ * chance, so it counts only if an example domain, key or checksum remains in its own section, in `nodes` or in `lease`
+ * (which holds Consul's CA).
  */
 export function findPlaceholders(environment: object): PlaceholderValue[] {
   const all = collectStrings(environment);

@@ -82,6 +82,6 @@ const environment: EnvironmentFile = {
 };
 
 export default environment;
-// Re-exports the earlier example, with Vault, for environment files that still build on it. To build on the values
-// above, import the default export.
+// Re-exports the previous release's example (which uses Vault) as `production`, for environment files that still extend
+// it. New files should extend this file's default export.
 export { production } from "#former-production";

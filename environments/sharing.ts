@@ -73,8 +73,8 @@ export function findSharedValueConflicts(
       // Show a relative path, as the operator would write it. The parent directories do not help to identify the
       // environment.
       const shown = value.startsWith("/") ? relative("", value) : value;
-      // Choose which environment should change. Production keeps its value; otherwise, the environment whose name is in
-      // the value keeps it.
+      // Choose which of the two conflicting environments should change the shared value. Production never has to;
+      // otherwise, an environment whose name appears in the value keeps it.
       const changes =
         other.name === DEFAULT_ENVIRONMENT || (one.name !== DEFAULT_ENVIRONMENT && shown.includes(other.name))
           ? one

@@ -117,7 +117,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
 ]);
 
 export const nomadSchema = z.strictObject({
-  /** HTTPS API address for the provider and the CLI. */
+  /** Nomad's HTTPS API, for Terraform and the CLI. */
   address: url("https://100.64.0.11:4646", /^https$/),
   /** Nomad region. */
   region: machineName("global"),
@@ -169,7 +169,7 @@ export const nomadSchema = z.strictObject({
 });
 
 export const consulSchema = z.strictObject({
-  /** HTTP API address for the provider and the CLI. */
+  /** Consul's HTTP API, for Terraform and the CLI. */
   address: url("https://100.64.0.21:8501"),
   /** Tailnet addresses of the existing servers. A node listed here keeps its own agent and configuration. */
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
@@ -188,16 +188,13 @@ export const consulSchema = z.strictObject({
       .regex(/^[a-z0-9_-]+(\.[a-z0-9_-]+)*$/),
     "consul",
   ),
-  /** Confirms that the servers enforce ACLs with default deny. Must be true. */
+  /** Confirms that Consul enforces ACLs with default deny. Must be true. */
   aclsEnabled: z.boolean(),
   /** Path on the nodes of the servers' CA certificate. Used when `address` is HTTPS. */
   caFile: nonEmpty("/etc/consul.d/ca.pem"),
   /** Path on the nodes of the cluster's base64 gossip key. */
   gossipKeyFile: nonEmpty("/etc/consul.d/gossip.key"),
-  /**
-   * Set it if the servers require client certificates and issue them with `auto_encrypt`.
-   * @default false
-   */
+  /** Set it if the Consul servers require client certificates, issued by `auto_encrypt`. @default false */
   autoEncrypt: z.boolean().optional(),
   /** Configuration directory of the agents that foundation installs. */
   configDir: nonEmpty("/etc/consul.d"),

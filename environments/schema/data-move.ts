@@ -1,6 +1,4 @@
-/**
- * Schema of the data move from legacy's Convex to the platform's. The data moves separately, before any process does.
- */
+/** Schema of the data move, which copies legacy's Convex data to the platform before the app's processes move. */
 import * as z from "zod";
 import { duration, label, nonEmpty, portNumber, size, url, withExample } from "./fields";
 
@@ -29,7 +27,7 @@ export const dataMoveSchema = z.strictObject({
           "16f2e8d2b00e7963fdeb675e231c44c0663cb754",
         ),
       }),
-      /** A folder in this repository. Only for a lab, whose Convex double does not run the app's functions. */
+      /** Reads the app's Convex functions from this repository. Only for a lab, which never runs them. */
       z.strictObject({
         from: z.literal("folder"),
         /** Directory in this repository. */
@@ -46,7 +44,7 @@ export const dataMoveSchema = z.strictObject({
   envFiles: withExample(z.array(checkoutPathSchema("backend/.env")).min(1), ["backend/.env", ".env.local"]),
   /** Free disk space required for exports, both on the operator's machine and on the legacy host. */
   room: size("20GiB"),
-  /** Timeout for open orders to settle once the kill switch is on. Nothing is stopped before then. */
+  /** Time for open orders to settle after the kill switch is set, before legacy is stopped. */
   ordersWithin: duration("10m"),
   /** Time from SIGTERM to SIGKILL for legacy processes. At least `lease.stopGrace` plus 7s. */
   stopGrace: duration("40s"),

@@ -11,11 +11,11 @@ export const egressSchema = z.strictObject({
     .array(withExample(z.union([z.literal("witness"), tailnetAddress("100.64.0.13")]), "witness"))
     .min(1)
     .optional(),
-  /** Public addresses on the exchange API key's allowlist. No worker runs behind any other. */
+  /** Public addresses on the exchange key's allowlist. The worker runs only behind these. */
   addresses: z.array(withExample(z.ipv4(), "198.51.100.7")).min(1),
   /**
-   * URLs that return the caller's public address, queried six times a minute. The check fails only if more of them
-   * report an unlisted address than a listed one.
+   * URLs that return the caller's public IP, queried six times a minute. The check fails only if most answers are not
+   * in `egress.addresses`.
    */
   askedAt: z.array(url("https://api.ipify.org")).min(1),
 });

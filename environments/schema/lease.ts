@@ -14,7 +14,7 @@ export const leaseSchema = z.strictObject({
   requestTimeout: duration("3s"),
   /** Time from sending the last successful renewal until the worker gets SIGTERM. */
   terminateAfter: duration("8s"),
-  /** Time from the last renewal until the worker and its children are killed. */
+  /** Time from the last lease renewal until all worker processes are killed. */
   killAfter: duration("9s"),
   /** Time from the last renewal until the worker must be confirmed dead. */
   deadAfter: duration("10s"),

@@ -70,7 +70,7 @@ export const legacySchema = z.strictObject({
     rlService: nonEmpty(".pids/rl-service.pid"),
   }),
   commands: z.strictObject({
-    /** Starts the backend processes that are not running. Used only without `startApi`. */
+    /** Command to start any stopped backend process. Used only without `startApi`. */
     start: command("scripts/daemonize-backend.sh start"),
     /** Unused; accepted for compatibility. */
     stop: command("scripts/daemonize-backend.sh stop"),
@@ -108,14 +108,13 @@ export const legacySchema = z.strictObject({
 });
 
 /**
- * Returns the schema of a rollback trigger, which fails above `threshold` within `window`, given at least
- * `minimumSamples`.
+ * Returns the schema of a rollback trigger: a `threshold`, a sliding `window` and the `minimumSamples` for a verdict.
  */
 const rollbackTriggerSchema = (threshold: number) =>
   z.strictObject({
     /** Sliding window over which the trigger is evaluated. */
     window: duration("5m"),
-    /** The trigger fails above this count or ratio. */
+    /** Count or ratio that fires the trigger. */
     threshold: withExample(z.number().nonnegative(), threshold),
     /** Samples required in the window for a verdict. */
     minimumSamples: count(5),
@@ -126,14 +125,11 @@ const rollbackTriggerSchema = (threshold: number) =>
 export const cutoverSchema = z.strictObject({
   /** How long the rollback triggers are watched after the cutover before legacy can be retired. */
   watch: duration("48h"),
-  /** Requests sent through the gateways to verify a traffic switch. The target side must serve all of them. */
+  /** Requests sent through the gateways to verify a traffic switch. All must reach the new destination. */
   trafficRequests: count(200),
   /** Highest accepted ratio of p95 latency to the baseline (`gvfx perf`). */
   perfAtMostRatio: withExample(z.number().positive(), 1.5),
-  /**
-   * On a failed trigger, `"advise"` only alerts. `"act"` also takes the worker and the traffic away from
-   * Nomad.
-   */
+  /** When a rollback trigger fires, `"advise"` alerts; `"act"` also moves worker and traffic off Nomad. */
   guardianMode: withExample(z.enum(["advise", "act"]), "advise"),
   rollback: z.strictObject({
     /** Rollback trigger: overlapping runs of the app's data source monitor, which indicate two workers. */

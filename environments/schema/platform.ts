@@ -58,7 +58,7 @@ export const imagesSchema = z.strictObject({
   ...byContainer(({ image }) => repository(image).prefault(image)),
 });
 
-/** Host ports on the tailnet. The first three are fixed by the app's contract. */
+/** Tailnet ports. The app fixes `frontend`, `api` and `rlService`. */
 export const portsSchema = z.strictObject({
   frontend: portNumber(DEFAULT_PORTS.frontend),
   api: portNumber(DEFAULT_PORTS.api),
@@ -138,7 +138,7 @@ export const binanceSchema = z.strictObject({
 });
 
 export const metricsSchema = z.strictObject({
-  /** Dashboard port on the app node without the data. Only operators can reach it. */
+  /** Dashboard port, on the app node that is not the data node. Operators only. */
   port: portNumber(9090),
   /** Metrics retention. */
   keep: duration("30d"),

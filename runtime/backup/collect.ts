@@ -89,8 +89,8 @@ function joinLines(texts: readonly string[]): string {
 }
 
 /**
- * Waits for the `restic` task's plan, which states whether this run takes a base backup. Needs no timeout: `restic` has
- * its own, and Nomad stops `collect` if `restic` fails.
+ * Waits for the `restic` task to decide whether this run takes a base backup. Needs no timeout: the `restic` task has
+ * its own, and if it fails, Nomad stops the `collect` task.
  */
 async function waitForPlan(run: BackupRun): Promise<Record<string, string>> {
   for (;;) {

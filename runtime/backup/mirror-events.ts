@@ -8,9 +8,9 @@ import type { MirrorSettings } from "./mirror-settings";
 import type { S3Client } from "./s3";
 
 /**
- * Lower bound for the capacity of MinIO's per-listener event queue. MinIO silently drops events while that queue is
- * full. It holds one event per 3.4 MiB of MinIO's memory limit: 300 by default. This bound corresponds to a memory
- * limit too low for MinIO to run.
+ * Smallest assumed capacity of MinIO's per-listener event queue, used to detect that MinIO may have silently dropped
+ * events. The real capacity is one event per 3.4 MiB of MinIO's memory limit, 300 by default. It would be this low only
+ * with too little memory for MinIO to run.
  */
 export const MIN_EVENT_QUEUE_CAPACITY = 32;
 /**
@@ -67,9 +67,9 @@ export class EventBatcher {
   /** Local arrival times of the most recent events, oldest first. */
   readonly #arrivals: number[] = [];
   /**
-   * Detects an overflow of MinIO's event queue. Over every window of MIN_EVENT_QUEUE_CAPACITY consecutive events, the
-   * minimum of `publish time of the last event - arrival time of the first`. Includes the offset between the data
-   * node's clock and the local clock.
+   * Shortest time in which MinIO's event queue could have filled, used to detect dropped events: the minimum of
+   * `publish time of the last event - arrival time of the first` over every MIN_EVENT_QUEUE_CAPACITY consecutive
+   * events. Includes the offset between the data node's clock and the local clock.
    */
   #minWindowGap = Infinity;
   /** Upper bound of `data node's clock - local clock` at the previous marker. */
@@ -113,8 +113,8 @@ export class EventBatcher {
   #finishBatch(until: number, sentAt: number): EventBatch {
     // Add 1 ms, because MinIO truncates event times to milliseconds.
     const clockOffset = until + 1 - sentAt;
-    // MinIO's queue can have overflowed only if enough events to fill it were published before the first of them
-    // arrived.
+    // MinIO's event queue can have overflowed only if MinIO published a full queue of events before this process
+    // received the first of them.
     const overflowed = this.#minWindowGap <= Math.max(clockOffset, this.#clockOffset);
     const batch = { until, versions: this.#versions, complete: !overflowed && !this.#discarded };
     this.#versions = [];

@@ -71,8 +71,8 @@ export function computeRunOutcome(
       warning: undefined,
     };
   }
-  // On a mismatch, keep the expected restic repository id in the status, so that the next backup run is also compared
-  // with it.
+  // If this run used an unexpected restic repository, keep the expected id in the status, so that the next run detects
+  // the mismatch too.
   if (mismatch)
     return {
       items: { ...before, repository: before.repository ?? "unknown", lastFailure: at, failure: mismatch },

@@ -200,7 +200,8 @@ export class StreamSupervisor {
   }
 
   /**
-   * Returns whether the stream is healthy and lacks a base backup. A base backup cannot be linked to a stalled stream.
+   * Returns whether a base backup should be started: the stream has none, and is advancing. A stalled stream must
+   * recover first, because a base backup cannot be linked to it.
    */
   #needsBase(): boolean {
     const { until, base, problem } = this.status();

@@ -4,8 +4,8 @@ import { findOomKills, formatOomKill, type TaskEvent } from "./oom-kills";
 /** Maximum length of a failure reason, because a task event can quote an image registry's entire response. */
 const MAX_REASON_LENGTH = 300;
 /**
- * How long an out-of-memory kill is still reported as the cause of an outage after the task has restarted. The
- * restarted worker must first regain its lease.
+ * How long an out-of-memory kill is still reported as the cause of an outage after the task has restarted. The outage
+ * outlasts the restart, because a restarted worker must first regain its lease.
  */
 const RECENT_OOM_KILL_MS = 300_000;
 

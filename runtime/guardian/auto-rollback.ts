@@ -35,8 +35,8 @@ export class AutoRollback {
   }
 
   /**
-   * Returns whether a trigger still fails when samples up to the end of the last data plane outage are ignored. Legacy
-   * uses the same data plane, so errors during such an outage are no reason to roll back.
+   * Returns whether a rollback trigger exceeds its threshold, counting only samples taken after the last data plane
+   * outage. The legacy host uses the same data plane, so errors during such an outage are no reason to roll back.
    */
   isRollbackRequired(trigger: RollbackTriggerRule, samples: readonly TriggerSample[]): boolean {
     const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_GRACE_MS);
@@ -52,9 +52,10 @@ export class AutoRollback {
   }
 
   /**
-   * Rolls back while a trigger fails. Finishes an interrupted rollback even if the trigger has since recovered.
+   * Rolls back the cutover while a rollback trigger exceeds its threshold. Finishes an interrupted rollback even if the
+   * trigger has since recovered.
    * @param reasons One reason for each trigger that requires a rollback.
-   * @returns The new switch values after a complete rollback, otherwise undefined.
+   * @returns The new worker owner and traffic switch after a complete rollback, otherwise undefined.
    */
   async rollBackIfRequired(
     reasons: readonly string[],

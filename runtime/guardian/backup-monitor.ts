@@ -13,7 +13,7 @@ export interface BackupSettings {
   /** Path of the Nomad variable that holds the outcome of the latest backup runs. */
   variable: string;
   lateAfterMs: number;
-  /** Whether an off-site copy is configured. If so, its age is checked too. */
+  /** Whether an off-site copy of the backups is configured. If so, a late copy also causes an alert. */
   copies: boolean;
 }
 

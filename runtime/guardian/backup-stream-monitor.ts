@@ -16,7 +16,7 @@ const REPORT_STALE_AFTER_MS = 60_000;
 
 export interface StreamMonitorSettings {
   job: string;
-  /** Path of the Nomad variable that holds the job's report. */
+  /** Path of the Nomad variable that holds the backup stream's status. */
   variable: string;
   maxLagMs: number;
 }
@@ -49,8 +49,8 @@ export class BackupStreamMonitor {
   }
 
   /**
-   * Reads the job's report, and alerts if it is overdue. While Nomad is unreachable, the last report is used and
-   * continues to age.
+   * Reads the backup stream's status, and alerts if it has not been updated in time. While Nomad is unreachable, the
+   * last status is used and continues to age.
    */
   async check(): Promise<void> {
     if (this.isReading) return;

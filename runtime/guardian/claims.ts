@@ -34,7 +34,10 @@ export class ClaimTracker {
    */
   update(value: string): void {
     const list = value === "" ? [] : tryParseJson<Claim[]>(value);
-    /** In the first format version, the claims key holds a single line of text that describes a data move. */
+    /**
+     * Treat a value that is not a JSON array as a data move's claim, which an earlier release stored as one line of
+     * text.
+     */
     const claims: Claim[] = Array.isArray(list) ? list : [{ kind: "data-move", by: value, run: value, beat: null }];
     this.readAt = this.now();
     this.all = claims.map((claim) => ({

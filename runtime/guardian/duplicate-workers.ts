@@ -18,7 +18,7 @@ export type KillSwitchHolder = "off" | "guardian" | "breaker" | "operator";
 
 export class DuplicateWorkerGuard {
   private readonly headers: Record<string, string>;
-  /** The last reported outcome of halting trading since two workers were detected. */
+  /** Whether trading was halted after two workers were detected, as last reported to the operator. */
   private halted: "no" | "failed" | "yes" = "no";
   /**
    * Whether the guardian is keeping the app's kill switch on: `held` until an operator clears the switch, `due` while
@@ -37,15 +37,15 @@ export class DuplicateWorkerGuard {
   }
 
   /**
-   * Halts trading if the duplicate worker trigger fails, and otherwise maintains an existing halt. Called after each
-   * round.
+   * Halts trading if the rollback trigger for duplicate workers detects two workers, and otherwise maintains an
+   * existing halt. Called after each round of the guardian's main loop.
    */
   async check(duplicates: TriggerResult | undefined, owner: string): Promise<void> {
     if (this.busy || duplicates === undefined) return;
     this.busy = true;
     try {
-      // With `missingData: "fail"`, a verdict can fail without a value. That indicates unreadable data, not a second
-      // worker.
+      // With `missingData: "fail"`, a "fail" verdict without a value means unreadable data rather than a second worker,
+      // so it does not halt trading.
       if (duplicates.verdict === "fail" && duplicates.value !== null)
         return await this.haltAndAlert(duplicates.reason, owner);
       // Ignore errors: the next check tries to maintain the halt again, and an API outage has its own alert.
@@ -95,11 +95,12 @@ export class DuplicateWorkerGuard {
   }
 
   /**
-   * Sets the kill switch again if the circuit breaker has overwritten its reason, so that only an operator can end the
-   * halt.
+   * Sets the kill switch again if the app's circuit breaker has overwritten the switch's reason. Otherwise the breaker
+   * would turn the switch off after its cooldown, although only an operator may end the halt.
    */
   private async maintainHalt(owner: string): Promise<void> {
-    // Reading the app's agent configuration creates one if there is none, which must not happen before the data move.
+    // After startup, read the kill switch only once Nomad owns the worker: the request creates the app's agent
+    // configuration if there is none, which must not happen before the data move.
     if (this.hold === "none" || (this.hold === "unknown" && owner !== "nomad")) return;
     const holder = await this.readSwitch();
     if (this.hold === "unknown") this.hold = holder === "guardian" ? "held" : "none";

@@ -87,7 +87,7 @@ export class FailedDeploymentReverter {
    */
   private async revertIfDown(id: string, deployment: Deployment): Promise<void> {
     const job = await this.nomad.job(id);
-    // An operator has stopped the job, or a newer version is being deployed.
+    // Do not revert a job that an operator has stopped, or of which a newer version is being deployed.
     if (!job || job.Stop || job.Version !== deployment.JobVersion) return;
     const allocations = await this.nomad.allocations(id);
     const wanted = job.TaskGroups.reduce((sum, { Count }) => sum + Count, 0);

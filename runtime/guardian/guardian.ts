@@ -108,7 +108,10 @@ export class Guardian {
   private readonly stuckAllocations: StuckAllocationReplacer;
   private readonly spread: ReplicaRebalancer;
   readonly prometheusAlerts: PrometheusAlertForwarder;
-  /** The last verdict of each trigger that was reported to the operator, or its initial pass. */
+  /**
+   * The verdict last reported to the operator, by rollback trigger. A trigger's first pass is stored without being
+   * reported.
+   */
   private readonly reported: Partial<Record<RollbackTriggerName, string>> = {};
   private readonly samples: Record<RollbackTriggerName, TriggerSample[]> = {
     duplicateIngestionRuns: [],
@@ -218,16 +221,16 @@ export class Guardian {
    * does not wait for them.
    */
   async runRound(): Promise<void> {
-    // Job repairs run in the background. They run in both modes, because they change neither the worker's owner nor the
-    // traffic switch.
+    // Repair Nomad jobs in the background, in both `advise` and `act` mode, because repairs change neither the worker's
+    // owner nor the traffic switch.
     void this.systemJobs.check();
     void this.givenUpJobs.check();
     void this.stuckAllocations.checkJobs();
     void this.spread.check();
     await this.readSwitches();
     await this.collectSamples();
-    // Check the data plane before a rollback, because the observer's periodic check may still be waiting for its
-    // timeout.
+    // Before a rollback, check again whether a data plane outage explains the errors: the periodic health check may
+    // still be waiting for its timeout.
     if (
       ROLLBACK_TRIGGER_NAMES.some((name) =>
         this.rollback.isRollbackRequired(this.settings.triggers[name], this.samples[name]),
@@ -253,9 +256,9 @@ export class Guardian {
   }
 
   /**
-   * Sends the heartbeat, unless alerts are failing or the platform cannot be observed. A new guardian also withholds it
-   * until existing outages are reported: it cannot know how long they have lasted, and an earlier heartbeat would
-   * silence the only other alarm.
+   * Sends the heartbeat to the dead man's switch, unless alerts cannot be delivered or Consul or Nomad cannot be read.
+   * A newly started guardian also waits until it has reported existing outages: it cannot know how long they have
+   * lasted, and an earlier heartbeat would silence the dead man's switch, their only other alarm.
    */
   private signalHeartbeat({ isTest = false }: { isTest?: boolean } = {}): Promise<void> {
     const ready = this.heartbeat.sent > 0 || (this.outages.caughtUp && this.alerts.backlog.waiting.length === 0);

@@ -82,8 +82,9 @@ export function parseKillSwitchReason(text: string | null | undefined): TradingH
 }
 
 /**
- * Returns the active halt. A halt that was ordered while Consul was down exists only in a kill switch reason. The
- * reason counts even if the switch is off, because a stale dashboard clears the switch but leaves the reason.
+ * Returns the active trading halt, from the Consul record or else from a kill switch reason, where a halt is stored
+ * while Consul is down. The reason counts even if the switch is off, because an outdated page of the app's dashboard
+ * can clear the switch but leaves the reason.
  */
 export function findActiveHalt(
   record: HaltRecord | undefined,

@@ -49,8 +49,8 @@ export class DataSourceMonitorTracker {
   constructor(private readonly intervalMs: number = DEFAULT_INTERVAL_MS) {}
 
   /**
-   * Records a monitor pass if the `trades` source shows a new one. A pass rewrites `updated_at` of every source. The
-   * only other write to `trades`, an order, also changes `last_seen_at`.
+   * Records a pass of the app's data source monitor if the `trades` row has a new `updated_at` but an unchanged
+   * `last_seen_at`. A pass rewrites only the former, whereas an order, the only other writer, changes both.
    * @param rows Response of GET /data-sources/status.
    */
   observe(rows: readonly (DataSourceStatus | null)[], now: number): void {
@@ -88,8 +88,8 @@ function isInterleaved(passes: readonly number[], intervalMs: number): boolean {
   const [a1, b1, a2, b2] = passes;
   const near = (ms: number, expected: number) =>
     Math.abs(ms - expected) <= Math.min(JITTER_FRACTION * intervalMs, MAX_JITTER_MS);
-  // The app's interval is in whole minutes. If half the expected interval is also a valid setting, one worker
-  // configured with it would produce the same passes.
+  // Ignore evenly spaced monitor passes if half the expected interval is a whole number of minutes: the app accepts
+  // that setting, so a single worker configured with it would produce the same passes.
   const ambiguous = intervalMs % (2 * MINUTE_MS) === 0 && near(b1 - a1, intervalMs / 2);
   return (
     near(a2 - a1, intervalMs) &&

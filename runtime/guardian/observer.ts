@@ -49,7 +49,7 @@ export interface HealthCheckResults {
   /** Whether market data is fresh according to the app's own thresholds. */
   fresh?: boolean;
   dataChangedAt: number;
-  /** Whether market data has changed since the first read. */
+  /** Whether new market data has arrived since this guardian first read its status. */
   dataAdvanced?: boolean;
   /** The kill switch's reason, or undefined while the switch is off. */
   killSwitch?: string;

@@ -55,7 +55,8 @@ const RESOURCE_KEYS: Readonly<Record<string, string>> = {
  * oversubscription is enabled, so it also raises a limit that was set by `memory` alone.
  */
 export function findMemoryLimitField(job: string, task: string): string | undefined {
-  // For a service that is defined only by a record in contracts/services.ts, the task has the same name as the job.
+  // A single-container service (contracts/services.ts) names its task after its job, so derive its `resources` key from
+  // the job name.
   const key =
     task === job
       ? job.replace(/^gvfx-/, "").replace(/-(.)/g, (_, letter) => letter.toUpperCase())

@@ -39,8 +39,8 @@ export class OutageMonitor {
    */
   private readonly halt: Incident;
   /**
-   * Whether the legacy worker is expected to hold the lease and to deliver market data. It may run without the lease,
-   * so each is expected only once it has been observed.
+   * Whether the legacy worker has been seen holding the lease, and delivering market data. It may run without the
+   * lease, so losing either counts as an outage only after it has been seen.
    */
   private legacy = { lease: false, data: false };
   findings: OutageFinding[] = [];
@@ -118,8 +118,8 @@ export class OutageMonitor {
   }
 
   /**
-   * Returns whether the guardian still needs new market data as proof that a worker runs. After a short power cut, a
-   * dead worker's lease is still held and its data is still fresh.
+   * Returns whether the guardian still needs new market data as proof that a worker runs. A held lease and fresh data
+   * are no proof, because both outlast a worker that died in a short power cut.
    */
   private awaitsData({ owner, dataAdvanced }: HealthCheckResults): boolean {
     const streams = owner === "nomad" && this.settings.maxSilenceMs !== undefined;

@@ -12,7 +12,7 @@ import type { ClockAndLogger } from "./guardian";
 export interface RebalanceSettings {
   /** IDs of the jobs that have more than one replica. */
   ids: readonly string[];
-  /** Names of the app nodes, if the cluster has other clients. */
+  /** Names of the app nodes. Set only if the Nomad cluster has other clients, which must be ignored. */
   nodes?: readonly string[];
   /** Minimum time between checks. */
   lookIntervalMs: number;
@@ -74,8 +74,8 @@ export class ReplicaRebalancer {
       const now = this.now();
       const since = this.colocatedSince.get(id) ?? now;
       this.colocatedSince.set(id, since);
-      // Do not count replica moves from before a node was lost or drained as failed attempts: it was the node change
-      // that put the replicas on one node again.
+      // Count only the replica moves since the last change of a node's status or eligibility. Earlier moves did not
+      // fail: losing or draining a node put the replicas on one node again.
       const attempts = (this.attempts.get(id) ?? []).filter(
         (earlier) => earlier.nodes === nodes && now - earlier.at < longestPauseMs,
       );

@@ -110,9 +110,9 @@ export class TriggerSampler {
   }
 
   /**
-   * Samples the duplicate worker and write failure triggers from ingestion runs and the retry queue. Both endpoints
-   * return an empty list with status 200 when their store fails, so an empty list counts only if another read proves
-   * that data is arriving.
+   * Returns a sample for each of two rollback triggers, duplicate workers and unresolved write failures, from the app's
+   * ingestion runs and retry queue. The app returns both as an empty list with status 200 when its store fails, so an
+   * empty list counts as missing data unless another read proves that market data is arriving.
    */
   async readIngestion(
     windowsMs: { duplicates: number; failures: number },

@@ -17,8 +17,8 @@ import type { ClockAndLogger } from "./guardian";
 const STUCK_AFTER_MS = 20_000;
 
 /**
- * Returns whether a task of a running allocation is listed as running although its last event is "Received". A new task
- * would be pending at that point, and a restored task gets no such event.
+ * Returns whether an allocation is stuck: Nomad lists one of its tasks as running, although the task's last event is
+ * "Received". A healthy task is still pending at that event, or never gets it if the agent restored the task.
  */
 function isStuck({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boolean {
   const receivedWhileRunning = Object.values(TaskStates ?? {}).some(

@@ -15,7 +15,7 @@ const ALERT_REPEAT_MS = 3_600_000;
 
 export interface SystemJobSettings {
   ids: readonly string[];
-  /** Names of the app nodes, if the cluster has other clients. */
+  /** Names of the app nodes. Set only if the Nomad cluster has other clients, which must be ignored. */
   nodes?: readonly string[];
   /** Minimum time between checks. */
   lookIntervalMs: number;

@@ -44,7 +44,7 @@ interface ConsulLeaseClientOptions {
   token: TokenFile;
   failureLog: FailureLog;
   now: () => number;
-  /** Description of this program for operators, stored as the value of the lease key. */
+  /** Text that identifies this lease holder to operators, stored as the value of the lease key. */
   holder: string;
 }
 

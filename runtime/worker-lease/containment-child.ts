@@ -58,7 +58,7 @@ export interface SpawnedProcess {
   child: ChildProcess;
   pid: number;
   exited: Promise<{ code: number }>;
-  /** Our end of the child's file descriptor 3, if it was requested. */
+  /** The lease program's end of the channel to the child's file descriptor 3. Set only if the caller requested one. */
   channel?: Duplex;
 }
 

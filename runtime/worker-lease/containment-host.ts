@@ -35,8 +35,8 @@ const SLOW_KILL_WARNING_MS = 500;
 const EXIT_GATE_NOT_OPENED = 125;
 const GATE_OPEN_WORD = "go";
 /**
- * Time limit for the namespace's shell to appear, which normally takes about 20 ms. After it, the machine is too slow
- * or /proc hides the shell, and no worker is started.
+ * Time limit for the shell that is PID 1 of the new PID namespace to appear in /proc, which normally takes about 20 ms.
+ * If it expires, because the machine is too slow or /proc hides the shell, no worker is started.
  */
 const NAMESPACE_TIMEOUT_MS = 10_000;
 const SHELL = "/bin/sh";

@@ -13,7 +13,7 @@ export interface StartedWorker {
   pid: number;
   /** Resolves with the worker's exit code, which is 128 + n if signal n ended it. */
   exited: Promise<{ code: number }>;
-  /** Our end of the worker's file descriptor 3, if it was requested. */
+  /** The lease program's end of the channel to the worker's file descriptor 3. Set only if the caller requested one. */
   channel?: Duplex;
 }
 

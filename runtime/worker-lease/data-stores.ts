@@ -42,8 +42,8 @@ const RUNS_PAGE_SIZE = 250;
  */
 const MAX_CLOCK_SKEW_MS = 300_000;
 /**
- * Status given to the ingestion runs of a dead worker. With "failed", the app would send no requests to the exchange
- * for five minutes.
+ * Status given to the ingestion runs of a dead worker. It is not "failed", because after a failed run the app sends no
+ * requests to the exchange for five minutes.
  */
 const CLOSED_RUN_STATUS = "abandoned";
 const CLOSED_RUN_SUMMARY = "ended by the worker's lease: its worker is gone";

@@ -13,7 +13,7 @@ const [LIBC, LIBRT] = ["libc.so.6", "librt.so.1"];
 const CLOCK_BOOTTIME = 7;
 const TIMER_ABSTIME = 1;
 const SIGKILL = 9;
-/** From Linux's <poll.h>. */
+/** poll() event flag for "data is available to read", from Linux's <poll.h>. */
 const POLLIN = 1;
 /** From Linux's <fcntl.h>. Close-on-exec keeps the worker's children from inheriting the descriptor. */
 const [F_SETFD, FD_CLOEXEC] = [2, 1];
@@ -26,7 +26,7 @@ const POLL_INTERVAL_MS = 250;
 const FIRST_POLL_INTERVAL_MS = 5;
 /** Size of struct sigevent in bytes, and the offset of its signal number. SIGEV_SIGNAL is 0, so it need not be set. */
 const [SIGEVENT_SIZE, SIGEV_SIGNO] = [64, 8];
-/** Large enough for more deadlines than are ever queued. */
+/** Size of the buffer for reading kill deadlines from the lease program. It holds more than are ever queued. */
 const READ_BUFFER_BYTES = 64 * 1024;
 
 type FfiDeclarations<Name extends string> = Record<Name, { args: string[]; returns: string }>;
@@ -46,9 +46,9 @@ interface BunFfi {
  */
 export async function armFence(program: string, descriptor: string) {
   const fd = Number(descriptor);
-  // Without the deadline socket, do nothing. Some Bun versions pass the fence's environment variable on to the worker's
-  // children, which need no fence: the lease program kills them. If the worker itself lacks the socket, it is killed,
-  // because its fence never reports that it is armed.
+  // Do not arm the fence in a process without the socket that delivers deadlines. This is normally a child of the
+  // worker, which inherited the fence's environment variable (in some Bun versions) and which the lease program kills
+  // anyway. If the worker itself lacks the socket, the lease program kills it for never reporting an armed fence.
   if (!isSocket(fd)) return;
   delete process.env[FENCE_ENV_VARIABLE];
   const options = (process.env.BUN_OPTIONS ?? "").replace(bunPreloadOption(program), "").trim();
@@ -101,7 +101,7 @@ export async function watchDeadlines(fd: number) {
       throw new Error(`the kernel cannot set a timer to ${ms} ms since boot (timer_settime)`);
   };
 
-  /** struct pollfd */
+  /** The `struct pollfd` argument with which poll() checks for a new deadline. */
   const pollFd = new DataView(new ArrayBuffer(8));
   pollFd.setInt32(0, fd, true);
   pollFd.setInt16(4, POLLIN, true);

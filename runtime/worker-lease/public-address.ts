@@ -15,9 +15,9 @@ const LOOKUP_TIMEOUT_MS = 2_000;
 const CHECK_INTERVAL_MS = 10_000;
 const RETRY_INTERVAL_MS = 500;
 /**
- * How long the public address must stay off the allowlist before the lease program shuts down. It amounts to two
+ * How long the public address must stay off the exchange's allowlist before the lease program exits. This requires two
  * consecutive lookups, which are just under a second apart. Nomad then restarts the task on this node five more times
- * before it tries another.
+ * before it tries another node.
  */
 const MISMATCH_GRACE_MS = 600;
 /** Longest time that an unknown address delays the worker's start. Trading must not depend on the lookup services. */
@@ -90,7 +90,7 @@ export class PublicAddressMonitor {
     this.dueAt = now + (expected ? CHECK_INTERVAL_MS : RETRY_INTERVAL_MS);
   }
 
-  /** A message for operators that the address is unknown or unlisted. */
+  /** A message for operators that the public address is unknown or not on the exchange's allowlist. */
   private get problem() {
     if (this.address === null) return `the public address of this node is not known: ${this.lookupError}`;
     return `the public address of this node is ${this.address}, but the API key's allowlist has ${this.addresses.join(" and ")}`;
@@ -108,7 +108,7 @@ export class PublicAddressMonitor {
     return this.problem;
   }
 
-  /** Rechecks the address while the worker runs, and shuts down if it stays unlisted. */
+  /** Rechecks the public address while the worker runs, and shuts down if it stays off the exchange's allowlist. */
   async checkWhileRunning(): Promise<void> {
     await this.refreshIfDue();
     this.shutDownIfMismatchPersists();
@@ -122,9 +122,9 @@ export class PublicAddressMonitor {
 }
 
 /**
- * Chooses the public address from the lookup services' answers. An unlisted address wins only if more services report
- * an unlisted address than a listed one. Resolves as soon as half of the services confirm a listed address, so that a
- * slow service does not delay a failover.
+ * Chooses the node's public address from the lookup services' answers. An address outside the exchange's allowlist
+ * (`known`) is chosen only if such answers outnumber the allowlisted ones. Resolves as soon as half of the services
+ * report an allowlisted address, so that a slow service does not delay a failover.
  * @throws AggregateError if no service reports an address
  */
 function electAddress(answers: Promise<string>[], known: string[]): Promise<string> {

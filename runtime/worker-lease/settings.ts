@@ -34,8 +34,8 @@ export interface LeaseSettings {
    */
   fence: "kernel-timer" | "none";
   /**
-   * The API key's IP allowlist, and URLs of services that return the caller's address. If omitted, any address is
-   * accepted.
+   * The IP allowlist of the exchange's API key, and URLs of services that return the caller's public address. If
+   * omitted, the worker may run behind any address.
    */
   egress?: { addresses: string[]; askedAt: string[] };
   timing: LeaseTimingSettings;
