@@ -65,7 +65,8 @@ export class CutoverStack extends PlatformStack {
       // The guardian reads the cutover's Consul keys as soon as it starts, so they must exist first.
       dependsOn: [switches.keys],
     });
-    // Tokens for the cutover operator and the legacy worker's settings. Read them with `terraform output -raw NAME`.
+    // Output the cutover operator's tokens and the legacy worker's lease settings. Read them with `terraform output
+    // -raw NAME`.
     this.addTokenOutput("operator-nomad-token", operator.nomadToken.secretId, "Nomad token of the cutover's operator");
     this.addTokenOutput(
       "operator-consul-token",

@@ -53,7 +53,7 @@ export class FoundationStack extends PlatformStack {
         ? new WitnessName(this, "witness-name", environment)
         : undefined;
     const login = lab && labLogin(this, lab);
-    // A witness with a tailnet name has already joined the tailnet.
+    // A lab witness with a `tailnetName` has already joined the tailnet, so it needs no auth key.
     const labWitness = environment.witness.tailnetName ? undefined : login?.machines[environment.witness.name];
     const tailnet = hasTailnet(environment)
       ? new Tailnet(this, "tailnet", {

@@ -48,7 +48,7 @@ export class LabStack extends PlatformStack {
       network: new Network(this, "network", {
         name: lab.network.name,
         ipamConfig: [{ subnet: lab.network.subnet }],
-        // After a restart, Docker reports additional IPAM settings. The diff would replace the network while machines
+        // Ignore the IPAM settings that Docker adds after a restart. The diff would replace the network while machines
         // are attached.
         lifecycle: { ignoreChanges: ["ipam_config"] },
       }).name,

@@ -76,8 +76,8 @@ const BACKUP_VARIABLES = [BACKUP_STATUS_VARIABLE, STREAM_STATUS_VARIABLE];
 const LEDGER_GLOB = `${CUTOVER_VARIABLES}/*`;
 
 /**
- * Returns the deployer's rules: manage jobs, their host volumes, and the market catalog and tuning variables. They
- * cover the data-plane and app stacks, and the cutover stack's job.
+ * Returns the deployer's Nomad ACL rules: manage jobs, their host volumes, and the Nomad variables with the market
+ * catalog and the app's tuning settings. The rules cover the data-plane and app stacks, and the cutover stack's job.
  */
 export function deployerRules(namespace: string): NomadRules {
   return {
@@ -160,7 +160,7 @@ export function guardianRules(namespace: string): NomadRules {
   };
 }
 
-/** Additional access that the cutover operator needs in some environments. */
+/** Nomad access that the cutover operator needs only without Vault, or in a cluster that also runs unmanaged jobs. */
 export interface MigrationRights {
   /** Paths of the Nomad variables that hold the secrets for the data move and the cutover. @default none */
   readonly secretVariables?: readonly string[];

@@ -24,8 +24,9 @@ export function secretVariables(fields?: readonly string[]): string[] {
 }
 
 /**
- * Returns the secret variables that the data move and the cutover read: the credentials to call the API, import into
- * Convex, announce the freeze and, optionally, copy a database. Returns none if the environment uses Vault.
+ * Returns the Nomad variables with the secrets that the data move and the cutover read: the credentials to call the
+ * API, import into Convex, send alerts about the write freeze and, optionally, copy a database. Returns none if the
+ * environment uses Vault.
  */
 export function migrationSecretVariables({ vault, dataMove }: Environment): string[] {
   if (vault) return [];

@@ -51,8 +51,8 @@ export class AclBootstrap extends Construct {
           interpreter: ["/bin/sh", "-c"],
           // The script is passed in a variable, because Terraform prints the full command when it fails.
           command: 'eval "$SCRIPT"',
-          // The provisioner's environment variables are sensitive, so Terraform shows only the errors that the script
-          // itself prints.
+          // Some of these variables are sensitive, so Terraform suppresses the provisioner's live output. It shows only
+          // what the script printed if the script fails.
           environment: {
             SCRIPT: BOOTSTRAP,
             ADDRESS: props.address,

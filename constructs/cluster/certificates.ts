@@ -79,7 +79,7 @@ export function issueCertificate(
     certRequestPem: request.certRequestPem,
     caPrivateKeyPem: authority.keyPem,
     caCertPem: authority.certPem,
-    // An agent that is both server and client uses one certificate for incoming and outgoing RPC.
+    // Allow both server and client authentication, because an agent uses one certificate for incoming and outgoing RPC.
     allowedUses: ["digital_signature", "server_auth", "client_auth"],
     validityPeriodHours: toWholeHours(validity),
     ...(renewal ? { earlyRenewalHours: toWholeHours(renewal) } : {}),

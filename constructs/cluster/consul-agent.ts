@@ -38,7 +38,7 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
       http: `127.0.0.1 ${node.address}`,
       dns: `127.0.0.1 ${node.address}`,
     },
-    // Tailscale's split DNS supports only port 53.
+    // Serve DNS on port 53 instead of Consul's default, because Tailscale's split DNS supports no other port.
     ports: {
       http: CLUSTER_PORTS.consulHttp,
       https: -1,

@@ -87,7 +87,8 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     // Keeps all three voters in the Raft configuration while one is down, so that a restart never shrinks the cluster
     // to two. Nomad reads this setting only when the cluster is first formed.
     autopilot: { min_quorum: nodes.length },
-    // `enabled: false` does not override an adopted configuration file, so a witness that was a client remains one.
+    // Only app nodes get a Nomad client. An adopted witness that was a client remains one, because `enabled: false`
+    // does not override its earlier configuration file.
     client: node.role === "app" ? clientBlock(env, node) : { enabled: false },
     ...(node.role === "app" && !nomad.adopt ? { plugin: [{ docker: [{ config: [dockerPlugin(env)] }] }] } : {}),
     consul: consulBlock(env),
@@ -208,8 +209,8 @@ export function dockerSettings({ images }: Environment): { readonly gc: Block; r
 }
 
 /**
- * Returns `dockerSettings` in the form of client options. Nomad merges these with the operator's options, and ignores
- * them if there is a plugin block.
+ * Returns `dockerSettings` in the form of Nomad's `client.options`. Nomad merges that map with the operator's, but
+ * ignores all Docker options in it if the configuration has a Docker plugin block.
  */
 function dockerOptions(env: Environment): Block {
   const { gc, auth } = dockerSettings(env);
@@ -231,8 +232,8 @@ function consulBlock({ nomad }: Environment): Block {
       client_service_name: NOMAD_CLIENT_SERVICE,
     }),
     auto_advertise: true,
-    // HTTP is bound to two addresses. Health checks and JWKS clients must use the advertised one, which other machines
-    // can reach.
+    // Point Consul's health checks at Nomad's advertised address. HTTP also listens on loopback, which JWKS clients on
+    // other machines cannot reach.
     checks_use_advertise: true,
     // The servers are listed explicitly. Discovery by service name could join another Nomad cluster that uses the same
     // Consul.

@@ -47,8 +47,8 @@ export class OwnershipCheck extends Construct {
           {
             type: "remote-exec",
             inline: [script],
-            // Terraform overwrites a finished script with an empty file. The script therefore deletes the two
-            // directories in its own path, so that the empty file cannot be written.
+            // Terraform overwrites a finished script with an empty file. To leave nothing on the node, the script
+            // deletes the two directories in its own path, so that this write fails.
             connection: sshConnection(node, { privateKey, scriptPath: `./${CHECK_DIRECTORY}/run/%RAND%.sh` }),
           },
         ],

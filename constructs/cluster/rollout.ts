@@ -70,8 +70,8 @@ export class NodeRollout extends Construct {
     let before = props.dependsOn ?? [];
     if (adopts) before = deliveries.map((delivery) => this.addStep("prepare", delivery, before));
     before = deliveries.map((delivery) => this.addStep("start", delivery, before));
-    // Adoption raises the servers' heartbeat timeouts to one hour, and a restart restores them. Restart the app nodes
-    // first, so that the leader still has the long timeouts while their clients are down.
+    // Adoption raises the servers' heartbeat timeouts to one hour, and a restart restores the normal values. Restart
+    // the app nodes first, so that the leader still has the long timeouts and does not mark their Nomad clients down.
     for (const delivery of adopts ? inOrder.filter(({ node }) => node.role === "app") : [])
       before = [this.addStep("settle", delivery, before)];
     for (const delivery of inOrder) before = [this.addStep("turn", delivery, before)];
@@ -102,8 +102,8 @@ export class NodeRollout extends Construct {
     dependsOn: ITerraformDependable[],
   ): TerraformData {
     const inFolder = connection(`./${STAGING}/apply-%RAND%.sh`);
-    // This script creates the staging directory, so it is uploaded outside it. Its path starts with "./", because a
-    // bare name would be looked up on the PATH.
+    // The script that creates the staging directory must be uploaded outside that directory. The script's path starts
+    // with "./", because a bare name would be looked up on the PATH.
     const folder: RemoteExecProvisioner = {
       type: "remote-exec",
       inline: [`#!/bin/sh\numask 077; rm -rf ${STAGING}; mkdir ${STAGING}`],

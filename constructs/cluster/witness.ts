@@ -20,7 +20,8 @@ export interface WitnessProps {
   /** Hostname under which the machine joins the tailnet. @default `witness.name` */
   readonly tailnetName?: string;
   /**
-   * Terraform address of a single-use resource, such as the auth key. Replacing that resource replaces the machine.
+   * Terraform address of a resource that can serve only one machine, such as the Tailscale auth key. Replacing that
+   * resource replaces the machine.
    * @default none
    */
   readonly madeWith?: string;

@@ -60,7 +60,7 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
         key: {
           ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
           ...grantToEach([workerLease, claims], READ),
-          // The trading halt key is writable in both guardian modes, because the guardian completes a halt that was
+          // The guardian may write the trading halt key even in `advise` mode, because it completes a halt that was
           // requested while Consul was down.
           [tradingHalt]: WRITE,
         },

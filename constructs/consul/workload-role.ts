@@ -30,7 +30,8 @@ export class WorkloadRole extends Construct {
     new AclBindingRule(this, "binding", {
       authMethod: props.authMethod,
       description,
-      // One binding rule covers both task and service identities, because both carry these claims.
+      // One binding rule covers both task and service identities, because both JWTs carry the namespace and job ID
+      // claims.
       selector: `value.nomad_namespace == "${props.namespace}" and value.nomad_job_id == "${props.job}"`,
       bindType: "role",
       bindName: role.name,

@@ -21,9 +21,9 @@ function refusalRule(message: string, condition: string): string {
 }
 
 /**
- * Returns the trading halt rules for the API and frontend ports. Bun, Hono and Next.js each decode and normalize paths,
- * so no blocklist of spellings is complete. During a halt, a write must therefore have a path that none of them would
- * change.
+ * Returns the HAProxy rules that enforce a trading halt on the API and frontend ports. Bun, Hono and Next.js each
+ * decode and normalize paths, so a blocklist would miss some spellings of an order route. During a halt, the rules
+ * therefore also reject any write whose path has encoded characters or dots.
  * @param switchesMap path of the map file that holds the `trading` switch
  */
 export function haltRules(switchesMap: string): string[] {

@@ -146,7 +146,8 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
     `  acl safe_method method ${SAFE_METHODS.join(" ")}`,
     `  http-request disable-l7-retry unless safe_method`,
     ...originRules(env),
-    // The legacy frontend calls its API directly, so the halt rules must also apply to the frontend's port.
+    // Apply the trading halt rules to the frontend's port too: the legacy frontend forwards orders straight to the
+    // legacy API, bypassing the gateway's API port.
     ...(service === "rl-service" ? [] : haltRules(SWITCHES_MAP)),
     `  http-request set-var(txn.traffic) str(traffic),map(${SWITCHES_MAP},legacy)`,
     `  # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.`,

@@ -46,8 +46,8 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
         check: Probe.fromHttpGet(GATEWAY_HEALTH_PATH, { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
       })),
       nodes: env.nodes.length,
-      // Keep the gateway running through a network partition. A draining gateway holds its ports, so a restart could
-      // make it unavailable for as long as the longest request.
+      // Keep the gateway running through a network partition. A stopping gateway holds its ports until its requests
+      // finish, so a restart could cause an outage as long as the longest request.
       disconnect: STAYS_WHERE_IT_IS,
       restart: RESTART_FOR_EVER,
       update: updatePolicy(env),

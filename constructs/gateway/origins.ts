@@ -17,7 +17,7 @@ export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environme
     ...consulNames(`${serviceName("frontend")}.service`),
     ...nodes.flatMap(({ name, tailnetName, tailnetAddress }) => [
       tailnetName,
-      // MagicDNS also resolves the short host name.
+      // Allow the short host name as an origin too, because MagicDNS also resolves it.
       tailnetName.split(".")[0],
       tailnetAddress,
       name,

@@ -10,10 +10,10 @@ type Shape =
   | "text"
   | "number"
   | "boolean"
-  /** One of the listed strings. */
+  /** A job field whose value must be one of the strings in `oneOf`. */
   | { readonly oneOf: readonly string[] }
   | { readonly listOf: Shape }
-  /** An object with arbitrary keys, whose values have this shape. */
+  /** A job field that is an object with arbitrary keys, whose values all match `mapOf`. */
   | { readonly mapOf: Shape }
   | { readonly fields: Readonly<Record<string, Shape>> };
 

@@ -16,7 +16,10 @@ import { detectSecrets } from "./secrets";
 export interface GuardrailsProps {
   /** Whether resources that hold data or must be singletons need `prevent_destroy`. */
   readonly protect: boolean;
-  /** Whether BINGX_MARKET_DATA_PAIRS deliberately differs from the union of the gold and crypto pairs. */
+  /**
+   * Whether BINGX_MARKET_DATA_PAIRS deliberately differs from the union of the gold and crypto trading pairs. If so,
+   * the guardrails accept the difference.
+   */
   readonly pairsOverridden: boolean;
 }
 
@@ -143,7 +146,8 @@ export function parseJob(jobspec: unknown): ReadJob | undefined {
 function healthWaitViolations(job: ReadJob, block: ResourceArguments): string[] {
   // A batch job has no deployment to wait for.
   if (isBatch(job)) return [];
-  // A progress deadline of 0 is disabled, in which case the healthy deadline ends the deployment.
+  // Use the longer of the two deadlines: a progress deadline of 0 is disabled, and the healthy deadline then ends the
+  // deployment.
   const longest = Math.max(
     0,
     ...(job.TaskGroups ?? []).flatMap(({ Update }) => [Update?.ProgressDeadline ?? 0, Update?.HealthyDeadline ?? 0]),

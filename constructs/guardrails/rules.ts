@@ -65,7 +65,8 @@ export const JOB_RULES: readonly JobRule[] = [
       ),
       ...tasks(job, ({ Config = {} }) => [
         Config.network_mode !== undefined &&
-          // The egress network is allowed: Docker publishes its ports as Nomad specifies, as on the default bridge.
+          // Allow the egress network as a `network_mode`: like the default bridge, it publishes only the ports that
+          // Nomad specifies.
           Config.network_mode !== EGRESS_NETWORK &&
           `sets network_mode ${JSON.stringify(Config.network_mode)}: it bypasses the host network. Fix: remove it`,
         Config.port_map !== undefined && "uses port_map, which publishes on every address. Fix: use ports",

@@ -5,7 +5,7 @@ import { JOBS } from "../../contracts/services";
 import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadTask } from "./rule";
 import { plainlyAssigned } from "./templates";
 
-/** Names of all secret variables, from the app's contract and the platform's secret catalog. */
+/** Names of all environment variables that hold a secret, from the app's contract and the platform's secret catalog. */
 export const SECRET_KEYS: ReadonlySet<string> = new Set([
   ...ENV_CONTRACT.filter((entry) => entry.secret).map((entry) => entry.key),
   ...SECRETS.map((secret) => secret.field),
@@ -22,8 +22,8 @@ export const SECRET_PATTERNS: readonly (readonly [string, RegExp])[] = [
 ];
 
 /**
- * Faster variants of SECRET_PATTERNS that only test for a match. They match one letter of a URL's scheme, because
- * `[a-z]+` would rescan every word.
+ * Faster variants of SECRET_PATTERNS, for testing whether a text contains a secret. They match only the last letter of
+ * a URL's scheme, because a leading `[a-z]+` would rescan every word of the text.
  */
 const SECRET_DETECTORS = SECRET_PATTERNS.map(
   ([what, { source, flags }]) => [what, new RegExp(source.replace(/^\[a-z\]\+/, "[a-z]"), flags)] as const,
@@ -38,14 +38,14 @@ export function detectSecrets(text: string): string[] {
 const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
 const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_NAME.test(key);
 
-/** Returns the secret keys that a text assigns, as in `API_TOKEN=plain`. */
+/** Returns the names of the secret environment variables that a text assigns, as in `API_TOKEN=plain`. */
 function findAssignedSecretKeys(text: string): string[] {
   return [...text.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})\s*=/g)]
     .map(([, key]) => key)
     .filter((key) => SECRET_KEYS.has(key));
 }
 
-/** Returns the secret keys that appear as keys of a map, or are assigned inside its values. */
+/** Returns the names of the secret environment variables that are keys of a map, or are assigned inside its values. */
 function findSecretKeysInMap(map: unknown): string[] {
   return [
     ...Object.keys(map ?? {}).filter(isSecret),
@@ -67,7 +67,10 @@ const exposedSecretMessages = (what: string, keys: readonly string[]): string[] 
 /** The only task that calls Vault's API directly. It takes the Vault snapshot, if the environment permits that. */
 const VAULT_API_TASK = { job: JOBS.backup, task: "collect" } as const;
 
-/** The tasks that call Nomad's API. Without Vault, their token can also read their job's secrets. */
+/**
+ * The only tasks of jobs with secrets that may receive a Nomad token, because they call Nomad's API. Without Vault,
+ * that token can also read the job's secrets.
+ */
 const NOMAD_API_TASKS: ReadonlySet<string> = new Set([
   `${JOBS.guardian}/guardian`,
   `${JOBS.backup}/collect`,

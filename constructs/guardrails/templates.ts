@@ -54,10 +54,10 @@ function findSecretBlockRanges(template: string, opens: RegExp): (readonly [from
 }
 
 /**
- * Returns the secret keys to which a template assigns a value that does not come from a secret store.
- * @param keys names of the secret variables
+ * Returns the secret environment variables to which a template assigns a value that does not come from a secret store.
+ * @param keys names of the secret environment variables
  * @param asEnv whether each line defines an environment variable. Otherwise the template is a script or a configuration
- * file, which may pass on the value of a shell or program variable
+ * file, in which assigning the value of a shell or program variable is allowed
  */
 export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asEnv: boolean): string[] {
   const stores = STORE_SYNTAXES.map((store) => ({ ...store, inside: findSecretBlockRanges(template, store.opens) }));

@@ -50,7 +50,10 @@ export function marketVariableItems(env: Environment): Record<string, string> {
   return { ...catalogEnv(env.markets, env.markets.bingxOverride), ...catalogBuildArguments(env.markets) };
 }
 
-/** Returns the items of a service's tuning variable in Nomad. */
+/**
+ * Returns a service's settings from the environment's `tuning` section, which are stored as the items of a Nomad
+ * variable.
+ */
 export function tuningValues(env: Environment, service: AppService): Record<string, string> {
   return env.tuning[TUNING_SECTION[service]];
 }
@@ -63,7 +66,7 @@ function marketValues(env: Environment, service: AppService): Record<string, str
 function platformValues(env: Environment, service: AppService): EnvSpec {
   const backend = {
     NODE_ENV: "production",
-    // The app refuses to start in production without this variable.
+    // The app refuses to start in production without DISABLE_TEST_DATA_IN_DB.
     DISABLE_TEST_DATA_IN_DB: "true",
     CONVEX_URL: serviceUrl(env, "convex"),
     RL_SERVICE_URL: serviceUrl(env, "rl-service"),

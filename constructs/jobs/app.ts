@@ -41,7 +41,8 @@ export function apiJob(env: Environment, lock: ImageLock): JobSpec {
     healthPath: "/health",
     // The API exits immediately on SIGTERM, even while an order is in flight, so it needs the drain script.
     drains: true,
-    // Limits the drain to the duration of the longest request, a backfill or a training run.
+    // The kill timeout lets the API's longest request (a backfill or a training run) finish, and ends the drain after
+    // that.
     killTimeout: LONGEST_CALL,
     rationale:
       "kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time",
@@ -56,7 +57,7 @@ export function frontendJob(env: Environment, lock: ImageLock): JobSpec {
     count: env.replicas.frontend,
     resources: env.resources.frontend,
     healthPath: "/",
-    // The frontend's proxy times out after 45 s, so no request stays in flight longer.
+    // The kill timeout covers every in-flight request, because the frontend's proxy times out after 45 s.
     killTimeout: Duration.seconds(50),
     rationale: "kill timeout 50 s: the frontend's proxy ends every call after 45 s",
   });
@@ -73,9 +74,9 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
     healthPath: "/health",
     // The RL server finishes in-flight requests by itself, so it needs no drain script.
     killTimeout: LONGEST_CALL,
-    // A replica may fail its health checks for as long as it is training.
+    // Delay the restart of an unhealthy replica, because it may fail its health checks throughout a training run.
     hangsAfter: LONGEST_CALL,
-    // Importing PyTorch takes over a minute on a busy node.
+    // Allow extra time to become healthy, because importing PyTorch takes over a minute on a busy node.
     healthyDeadline: statefulDeadline(env),
     rationale:
       "kill timeout 20 min: a training run takes up to that; health is 503 until the ML parts are loaded, within the deadline of 5 min",

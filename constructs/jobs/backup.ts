@@ -134,7 +134,8 @@ function collectTask(env: Environment, lock: ImageLock): TaskSpec {
       ]),
     ],
     ...(vault?.permitted ? { callsVault: true } : {}),
-    // Sized for one page of object keys and eight concurrent streams. A restarted task repeats its work.
+    // The task's memory covers one page of an object listing and eight concurrent streams. If the task is restarted, it
+    // repeats its work.
     resources: { cpuMhz: 200, memory: Size.mebibytes(192), memoryMax: Size.mebibytes(512) },
     hook: "poststart",
   };

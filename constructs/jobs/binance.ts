@@ -58,7 +58,7 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
       // A temporary second instance is harmless, because both write the same rows.
       disconnect: { replace: true, reconcile: "keep_replacement" },
       update: updatePolicy(env),
-      // Nomad warns about a shutdown delay of 0.
+      // Use a shutdown delay of one second only because Nomad warns about 0.
       shutdownDelay: Duration.seconds(1),
       tasks: [
         {

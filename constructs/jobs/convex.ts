@@ -55,8 +55,8 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           // connection.
           DO_NOT_REQUIRE_SSL: "true",
           DISABLE_BEACON: "true",
-          // By default, old document revisions stay in Postgres, and so in every backup, for 14 days. Convex's own
-          // compose file uses 2 days.
+          // Keep old document revisions for 2 days, as Convex's own compose file does. By default they stay in
+          // Postgres, and so in every backup, for 14 days.
           DOCUMENT_RETENTION_DELAY: String(Duration.days(2).seconds),
           // Set the region and all five buckets. If any is missing, Convex silently falls back to local disk, which is
           // lost on restart.

@@ -5,6 +5,6 @@ export const DRAIN_SCRIPT_PATH = "local/drain.sh";
 
 /** A wrapper, run as `drain.sh PORT COMMAND…`, that delays SIGTERM until the port has no open connections. */
 export const DRAIN_SCRIPT = loadShellScript("constructs/jobs/drain.sh", {
-  // The deployed script contains this comment. Removing or rewording it would restart the API.
+  // DEPLOYED_COMMENT is part of the deployed script, so removing or rewording it would restart the API.
   DEPLOYED_COMMENT: "# The first wait ends when a signal was handled; the second has the command's own status.",
 });

@@ -48,7 +48,10 @@ export interface GuardianSettings {
    */
   readonly systemJobs: {
     readonly ids: readonly JobName[];
-    /** Names of the app nodes. Set only in an adopted cluster, which has other clients. */
+    /**
+     * Names of the app nodes, to which the guardian restricts itself. Set only in an adopted cluster, which also has
+     * other Nomad clients.
+     */
     readonly nodes?: readonly string[];
     readonly lookIntervalMs: number;
     readonly firstPauseMs: number;
@@ -69,7 +72,10 @@ export interface GuardianSettings {
   /** Settings for rebalancing replicated services across the nodes after a lost node returns. */
   readonly spread: {
     readonly ids: readonly JobName[];
-    /** Names of the app nodes. Set only in an adopted cluster, which has other clients. */
+    /**
+     * Names of the app nodes, to which the guardian restricts itself. Set only in an adopted cluster, which also has
+     * other Nomad clients.
+     */
     readonly nodes?: readonly string[];
     readonly lookIntervalMs: number;
     readonly settledMs: number;

@@ -58,7 +58,8 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
       jsonTemplate("lifecycle", lifecycle(env.dataPlane.backup.objectRetention)),
     ],
     ...secretAccess(env, JOBS.objectstore),
-    // Measured: the 2025-08 release of mc is OOM-killed at 128 MiB while it lists a user's policies.
+    // Reserve 256 MiB: the 2025-08 release of MinIO's client `mc` is OOM-killed at 128 MiB while it lists a user's
+    // policies (measured).
     resources: { cpuMhz: 100, memory: Size.mebibytes(256) },
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(5),
@@ -87,8 +88,8 @@ function jsonTemplate(name: string, value: unknown): TemplateSpec {
 }
 
 /**
- * Bucket for the single marker object that the backup's `mirror` task overwrites every second. The bucket is not
- * versioned, because each write would add a version.
+ * Bucket for the marker object that the backup's `mirror` task overwrites every second to end a batch of MinIO events.
+ * The bucket is not versioned, because each write would add a version.
  */
 export const MARKER_BUCKET = "gvfx-backup-marker";
 
@@ -125,8 +126,8 @@ export const CONVEX_POLICY = {
 };
 
 /**
- * The S3 policy of the backup's key: read objects and their versions, listen to MinIO's events, and write only the
- * marker.
+ * The S3 policy of the backup's access key: read objects and their versions, listen to MinIO's events, and write only
+ * to MARKER_BUCKET.
  */
 export const BACKUP_POLICY = {
   Version: "2012-10-17",
@@ -173,6 +174,6 @@ exec ${OBJECT_SERVER} server /data
 export const BUCKETS = loadShellScript("constructs/jobs/objectstore-buckets.sh", {
   CONVEX_BUCKETS: Object.values(CONVEX_BUCKETS).join(" "),
   MARKER_BUCKET,
-  // The deployed script contains this comment. Removing or rewording it would restart the object store.
+  // DEPLOYED_COMMENT is part of the deployed script, so removing or rewording it would restart the object store.
   DEPLOYED_COMMENT: "# Attaching what is attached already is an error to mc.",
 });

@@ -66,8 +66,8 @@ export const RESCHEDULE_WITHOUT_LIMIT: ReschedulePolicy = {
  * environment sets how long it may take to become healthy, including the image pull.
  *
  * The progress deadline is disabled, so the first unhealthy allocation fails the deployment and the job reverts to its
- * last stable version. With a deadline, Nomad would retry a bad image until it expired, and it could not be shorter
- * than the longest drain.
+ * last stable version. Otherwise Nomad would retry a bad image until that deadline, which would have to be at least as
+ * long as the longest connection drain.
  */
 export function updatePolicy({ rollout }: Pick<Environment, "rollout">): UpdatePolicy {
   return {

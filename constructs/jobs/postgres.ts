@@ -24,8 +24,8 @@ export const BACKUP_ROLE = "gvfx_backup";
 /** The replication slot that retains WAL for the receiver (runtime/wal-receiver.sh). */
 export const WAL_SLOT = "gvfx_wal";
 /**
- * Name prefix of the replication slot that records which backup stream a data directory belongs to. The stream's ID
- * follows the prefix. That slot retains no WAL.
+ * Name prefix of the replication slot that records which continuous WAL backup (stream) a Postgres data directory
+ * belongs to. The stream's ID follows the prefix. The slot is only a label, and retains no WAL.
  */
 export const STREAM_SLOT_PREFIX = "gvfx_stream_";
 

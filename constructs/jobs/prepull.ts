@@ -18,8 +18,8 @@ import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 
 /**
- * Time between pre-pull runs, which limits how long a new image exists only on the nodes that run it. Each run leaves
- * one finished allocation per image and node, and a node keeps 50.
+ * Time between pre-pull runs, which limits how long a new image exists only on the nodes that run it. More frequent
+ * runs would displace other finished allocations: each run leaves one per image and node, and a node keeps 50.
  */
 const PREPULL_INTERVAL = Duration.hours(1);
 /**
@@ -83,7 +83,7 @@ function pullTask({ role, image }: ImageToPull): TaskSpec {
     // Override the entrypoint so that the image's program never starts. Every platform image has a shell.
     entrypoint: ["/bin/sh", "-c"],
     args: ["exit 0"],
-    // The memory that runc uses before the shell starts counts towards the limit.
+    // The task only exits, but its memory limit must also cover what runc uses before the shell starts.
     resources: { cpuMhz: 20, memory: Size.mebibytes(32) },
     killSignal: "SIGTERM",
     // The task exits by itself, so a short kill timeout is enough.

@@ -50,8 +50,8 @@ const VARIABLE_SYNTAX: SecretSyntax = {
   open: (path) => `{{ with nomadVar "${secretVariable(path)}" }}`,
   block(path, body) {
     const block = `${this.open(path)}${body}{{ end }}`;
-    // nomadVar blocks until the variable exists. Nomad stores no empty variable, so a variable whose secrets are all
-    // optional may never exist.
+    // Guard with nomadVarExists if all of a variable's secrets are optional. Nomad stores no empty variable, so it may
+    // never exist, and nomadVar would block forever.
     const mayBeAbsent = !SECRETS.some((secret) => secret.path === path && secret.required);
     return mayBeAbsent ? `{{ if nomadVarExists "${secretVariable(path)}" }}${block}{{ end }}` : block;
   },

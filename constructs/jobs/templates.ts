@@ -11,7 +11,7 @@ import { secretSyntax, vaultSyntax, type SecretSyntax } from "./secret-syntax";
 /**
  * Returns a template that renders secrets as environment variables. An optional field that is absent from the store is
  * omitted, because the app rejects empty values.
- * @param store the environment, or the path of a Vault mount
+ * @param store the environment, whose `vault` setting selects the secret store, or the path of a Vault mount
  */
 export function secretEnvTemplate(
   store: Pick<Environment, "vault"> | string,

@@ -42,7 +42,8 @@ export function leaseSettings(env: Environment) {
     tokenFile: `/${TOKEN_PATH}`,
     port: LEASE_PORT,
     childMetricsUrl: `http://127.0.0.1:${WORKER_METRICS_PORT}/metrics`,
-    // Docker gives the container its own PID namespace.
+    // The lease program needs no PID namespace of its own to contain the worker's processes, because Docker gives the
+    // container one.
     containment: "container",
     // The worker runs on Bun, which can set up the fence: a kernel timer that kills the worker when its lease expires.
     fence: "kernel-timer",

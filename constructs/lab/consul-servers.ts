@@ -91,10 +91,10 @@ function serverConfig(
     advertise_addr: address,
     client_addr: "0.0.0.0",
     retry_join: consul.servers,
-    // HashiCorp's recommendation for production. With the default of 5, a lost leader is detected after 5 to 10 s,
-    // longer than the worker's lease tolerates.
+    // Use a raft_multiplier of 1, as HashiCorp recommends for production. With the default of 5, a lost leader is
+    // detected after 5 to 10 s, longer than the worker's lease tolerates.
     performance: { raft_multiplier: 1 },
-    // A restart must not remove the server from the cluster.
+    // Do not leave the Consul cluster on a stop signal, so that a restarted server remains a member.
     leave_on_terminate: false,
     skip_leave_on_interrupt: true,
     ui_config: { enabled: true },

@@ -6,7 +6,7 @@
 import type { Lab } from "../../environments/schema";
 import { containerAddress } from "./names";
 
-/** Input to `containerAddress` that yields the container network's gateway address. Only its last octet is used. */
+/** Placeholder address from whose last octet `containerAddress` derives the container network's gateway address. */
 const ENGINE_GATEWAY = "0.0.0.1";
 const REPLY_TABLE = 100;
 

@@ -201,8 +201,8 @@ export function publishedPorts({
 }
 
 /**
- * Returns the container's entrypoint and command. Programs bind literal addresses, so with `waits` the entrypoint first
- * waits for the machine's tailnet address.
+ * Returns the container's entrypoint and command. If `waits` is set, the entrypoint first waits until the machine has
+ * its tailnet address, because the machine's programs bind to that address.
  */
 function entrypointAndCommand(
   { entrypoint, command, address }: LabMachineProps,

@@ -12,7 +12,7 @@ export function containerAddress({ network }: Lab, tailnetAddress: string): stri
 }
 
 /**
- * Input to `containerAddress` for the control server, which has no tailnet address. No machine's tailnet address ends
- * in this octet.
+ * Placeholder tailnet address from whose last octet `containerAddress` derives the address of the headscale server,
+ * which is not a tailnet member. No machine's tailnet address ends in this octet.
  */
 export const CONTROL_ADDRESS = "0.0.0.5";

@@ -49,7 +49,8 @@ const NODE_CONTAINER_CONFIG: Partial<ContainerConfig> = {
   securityOpts: ["seccomp=unconfined", "apparmor=unconfined"],
   cgroupnsMode: "private",
   tmpfs: { "/run": "", "/run/lock": "", "/tmp": "exec" },
-  // Recreating a node would lose everything delivered to it, so changes here apply only to a new lab.
+  // Ignore changes to a node's container settings until the lab is recreated. Replacing the container would lose
+  // everything that was installed on the node.
   lifecycle: { ignoreChanges: "all" },
 };
 
@@ -111,7 +112,8 @@ export class LabNodes extends Construct {
       ]),
     ];
     const node = {
-      // Existing agents keep restarting until the tailnet has assigned their address, so only SSH is checked.
+      // On a node with pre-existing Nomad and Consul agents, check only SSH: their units keep restarting until the
+      // tailnet has assigned the node's address.
       healthy: agents ? SSH_ACTIVE_CHECK : BOOTED_CHECK,
       joinsItself: true,
       container: { ...NODE_CONTAINER_CONFIG, ...(membership ? { devices: [TUN], volumes: [membership.keys] } : {}) },
@@ -162,7 +164,10 @@ export class LabNodes extends Construct {
 export class LabSsh extends Construct {
   /** OpenSSH private key. Sensitive. */
   readonly privateKey: string;
-  /** Public host keys that the machines boot with. `HostKey` replaces those of the Nomad nodes. */
+  /**
+   * Public SSH host keys that the machines boot with. On the Nomad nodes, the `HostKey` construct later installs a new
+   * key.
+   */
   readonly hostKeys: Record<string, string> = {};
   private readonly authorizedKey: string;
   private readonly hostPrivateKeys: Record<string, string> = {};

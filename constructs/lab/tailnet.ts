@@ -18,8 +18,8 @@ const CA_PATH = "/etc/tailnet/ca.pem";
 const AUTH_KEYS_DIRECTORY = "/keys";
 const FORWARDING_CONFIG_PATH = "/etc/haproxy-forwarding.cfg";
 /**
- * Range from which headscale assigns addresses, sequentially from its start. The sequence never reaches the addresses
- * that the environment names.
+ * Range from which headscale assigns addresses, sequentially from its start. Assigned addresses therefore never collide
+ * with the fixed addresses in the environment file.
  */
 const HEADSCALE_ADDRESS_RANGE = "100.126.0.0/15";
 
@@ -157,7 +157,8 @@ function existingPolicy(environment: TailnetEnvironment): object {
       // checked and tagged them.
       { src: [operator], dst: [operator], ip: [`tcp:${CLUSTER_PORTS.ssh}`] },
       { src: [operator], dst: [vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
-      // headscale lists a machine, even an exit node, only to members that may reach it.
+      // Let every member reach the simulated external services and the exit node, because headscale hides a machine
+      // from members that may not reach it.
       { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },
     ],
     autoApprovers: { exitNode: [EXIT] },

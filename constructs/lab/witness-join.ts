@@ -31,8 +31,8 @@ export class WitnessJoin extends Construct {
     const { name, tailnetAddress } = environment.witness;
     this.joined = new TerraformData(this, "key", {
       triggersReplace: { machine: machineId },
-      // Terraform suppresses the output of a command that receives a secret, so a separate command waits for the
-      // witness to join.
+      // Wait for the witness to join in a second command, so that its output is visible. Terraform suppresses the
+      // output of the command that receives the auth key.
       provisioners: [
         inside(name, WRITE_AUTH_KEY_SCRIPT, { KEY: tailnet.witnessAuthKey }),
         inside(name, `address=${tailnetAddress}\n${WAIT_FOR_JOIN_SCRIPT}`),

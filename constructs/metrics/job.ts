@@ -71,7 +71,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       disconnect: STAYS_WHERE_IT_IS,
       // Allow time to migrate Prometheus' data to a new allocation, or to pull the images onto a replaced node.
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
-      // Nomad warns about a shutdown delay of 0.
+      // Use a shutdown delay of one second only because Nomad warns about 0.
       shutdownDelay: Duration.seconds(1),
       tasks: [prometheusTask(env, lock), exporterTask(env, lock)],
     },
@@ -93,7 +93,7 @@ function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
     ...SHARED_TASK_SETTINGS,
     name: "prometheus",
-    // Only root can read the Consul token file that Nomad writes.
+    // Run Prometheus as root, because only root can read the Consul token file that Nomad writes.
     user: "root",
     image: imageReference(env.images.prometheus, lock.prometheus),
     entrypoint: ["/bin/prometheus"],
@@ -126,16 +126,16 @@ function exporterTask(env: Environment, lock: ImageLock): TaskSpec {
     name: "postgres",
     image: imageReference(env.images.postgresExporter, lock.postgresExporter),
     entrypoint: ["/bin/postgres_exporter"],
-    // Exporter versions before 0.20 read this variable. The equivalent flag cannot be used, because 0.20 renamed it and
-    // older versions reject the new name.
+    // Disable the metrics for Postgres settings in exporter versions before 0.20. The equivalent flag cannot be used,
+    // because 0.20 renamed it and older versions reject the new name.
     env: { PG_EXPORTER_DISABLE_SETTINGS_METRICS: "true" },
-    // The wal collector needs pg_monitor, which the app's role must not have.
+    // Disable the exporter's WAL collector: it needs pg_monitor, which the app's Postgres role must not have.
     args: ["--disable-default-metrics", "--no-collector.wal", "--extend.query-path=/local/queries.json"],
     ports: ["postgres"],
     templates: [
       literalTemplate("queries.json", stableJson(exporterQueries(env), 2)),
-      // Disable TLS, which the exporter requires by default. The platform's Postgres has none, because the tailnet
-      // encrypts.
+      // Disable TLS, which the exporter requires by default. The platform's Postgres has no TLS, because the tailnet
+      // encrypts the connection.
       appDatabaseTemplate(env, JOBS.metrics, "DATA_SOURCE_NAME", "?sslmode=disable&default_transaction_read_only=on"),
     ],
     ...secretAccess(env, JOBS.metrics),

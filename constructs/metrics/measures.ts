@@ -57,7 +57,8 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
   return [
     {
       name: "gvfx_postgres",
-      // pg_stat_activity hides the backend type of other roles' sessions from an ordinary role.
+      // Count connections in pg_stat_database, because pg_stat_activity hides the backend type of other roles' sessions
+      // from an ordinary role.
       sql: "SELECT sum(numbackends) AS connections, (SELECT sum(pg_database_size(oid)) FROM pg_database) AS bytes FROM pg_stat_database",
       labels: [],
       numbers: ["connections", "bytes"],

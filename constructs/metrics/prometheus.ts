@@ -49,7 +49,8 @@ export function prometheusConfig(env: Environment, agent: string): object {
       {
         job_name: "nomad",
         scheme: "https",
-        // Skipping verification is safe here: no token is sent, and the tailnet encrypts the connection.
+        // Skipping verification of Nomad's TLS certificate is safe here: no token is sent, and the tailnet encrypts the
+        // connection.
         tls_config: { insecure_skip_verify: true },
         metrics_path: "/v1/metrics",
         ...prometheusFormat,

@@ -38,7 +38,8 @@ export class NomadJob extends Construct {
     this.resource = new Job(this, "job", {
       jobspec: escapeTemplates(renderJobJson(job)),
       json: true,
-      // With the default of true, the apply returns before the deployment is healthy, and hides an auto-revert.
+      // Wait for the deployment. With the default `detach = true`, the apply returns before the deployment is healthy,
+      // and hides an auto-revert.
       detach: false,
       deregisterOnDestroy: true,
       purgeOnDestroy: true,

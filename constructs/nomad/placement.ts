@@ -13,8 +13,8 @@ export function notOnWitness(): Constraint {
 }
 
 /**
- * Returns the constraints that limit a group to the two app nodes. An adopted cluster has other clients and its own
- * node classes, so there the nodes are also selected by their meta.
+ * Returns the constraints that limit a group to the two app nodes. An adopted cluster has other Nomad clients and its
+ * own node classes, so the constraints then also require the app nodes' meta key (APP_NODE_META).
  */
 export function onAppNodes({ nomad }: Pick<Environment, "nomad">): Constraint[] {
   const marked: Constraint = { attribute: `\${meta.${APP_NODE_META.key}}`, operator: "=", value: APP_NODE_META.value };

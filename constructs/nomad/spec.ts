@@ -230,8 +230,8 @@ export interface TaskSpec {
   readonly killSignal: "SIGTERM" | "SIGINT" | "SIGUSR1";
   readonly killTimeout: Duration;
   /**
-   * Lifecycle hook: runs the task before the main task, after that has started, or after it has exited with any status.
-   * The task is not a sidecar, so it runs to completion.
+   * Lifecycle hook: runs this task before the main task starts, after the main task starts, or after the main task
+   * exits with any status. A hook task is not a sidecar, so it runs to completion.
    */
   readonly hook?: "prestart" | "poststart" | "poststop";
   readonly mount?: { readonly volume: string; readonly destination: string };

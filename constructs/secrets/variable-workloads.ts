@@ -24,7 +24,8 @@ export class VariableWorkloads extends Construct {
         name: `${namespace}-secrets-${jobId}`,
         description: `Secrets that ${jobId} reads`,
         rulesHcl: nomadPolicyText(secretReaderRules(namespace, jobId)),
-        // Nomad gives each run of a periodic or dispatched job the policies of its parent.
+        // Attaching the policy to the parent job suffices: Nomad gives each run of a periodic or dispatched job the
+        // policies of its parent.
         jobAcl: { namespace, jobId },
         dependsOn,
       });

@@ -34,7 +34,10 @@ interface HcpBackendProps {
   readonly hostname: string;
   readonly organization: string;
   readonly project: string;
-  /** Workspace name. Tags are never used, because the next stack can read outputs only from a named workspace. */
+  /**
+   * Name of the HCP Terraform workspace. It is never selected by tags, because a dependent stack can read outputs only
+   * from a named workspace.
+   */
   readonly workspace: string;
 }
 

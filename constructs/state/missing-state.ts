@@ -38,7 +38,7 @@ function isStateEmpty(file: string): boolean {
     const { resources = [] } = JSON.parse(readFileSync(file, "utf8").trim() || "{}") as { resources?: unknown[] };
     return resources.length === 0;
   } catch {
-    // Terraform itself rejects an unreadable state.
+    // Do not report an unreadable state as missing, because Terraform itself rejects it.
     return false;
   }
 }

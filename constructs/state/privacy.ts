@@ -15,7 +15,8 @@ const isStateFile = (name: string): boolean => name.includes(".tfstate");
  * that Terraform creates later.
  */
 export function makeStatesPrivate({ name, backend }: Environment, outdir = outputFolder(name)): void {
-  // After a move to HCP Terraform, the old files stay until the operator removes them.
+  // With HCP Terraform, still protect the default local state directory: its files remain after a migration until the
+  // operator removes them.
   const states = backend.kind === "local" ? backend.folder : join(".gvfx", "state", name);
   ignoreAccessErrors(() => {
     if (backend.kind === "local") mkdirSync(states, { recursive: true, mode: 0o700 });

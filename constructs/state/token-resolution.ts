@@ -17,8 +17,8 @@ export function withFastResolution<T>(work: () => T): T {
     try {
       return resolveTokens(value, options);
     } catch {
-      // After an error, repeat the resolution with cdktf's own resolver, whose error names the invalid value's full
-      // path only if it starts from the root.
+      // After an error, resolve the entire value again with cdktf's own resolver, so that the error names the invalid
+      // value's full path.
       return resolveWithCdktf(value, options);
     }
   };

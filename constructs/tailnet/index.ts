@@ -96,13 +96,14 @@ export class Tailnet extends Construct {
     this.key = new TailnetKey(this, "witness-key", {
       description: witnessKeyDescription ?? lastingKeyDescription(environment),
       reusable: false,
-      // The witness is a voter, so its device must stay registered while it is offline.
+      // The auth key is not ephemeral: the witness is a Raft voter, so its device must stay registered while it is
+      // offline.
       ephemeral: false,
       preauthorized: true,
       tags: witnessTags(environment),
       expiry: witnessKeyLife.seconds,
-      // A used key counts as invalid, and recreating it would replace the witness. A new machine gets a new key through
-      // a new description.
+      // Never recreate the auth key: it counts as invalid once used, and recreating it would replace the witness. For a
+      // new machine, a changed description creates a new key.
       recreateIfInvalid: "never",
       dependsOn: [policy],
     });
@@ -170,9 +171,9 @@ export class Tailnet extends Construct {
 
     return new Acl(this, "policy", {
       acl: expression(local("policy")),
-      // The policy is already merged, so none of the operator's entries are lost.
+      // Overwriting the live tailnet policy is safe, because the new policy already includes the operator's entries.
       overwriteExistingContent: true,
-      // A reset would restore Tailscale's allow-all policy.
+      // Keep the tailnet policy on destroy, because a reset would restore Tailscale's allow-all policy.
       resetAclOnDestroy: false,
       dependsOn: [originalPolicy],
       lifecycle: { precondition: policyPreconditions(environment) },

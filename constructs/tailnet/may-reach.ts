@@ -6,7 +6,7 @@ export const CONNECTION = /^(tcp|udp):(\d{1,5})(?:-(\d{1,5}))?$/;
 /** Matches the `host:port` target of a policy test. */
 export const TARGET = /^(?<host>[^\s/*]+):(?<port>\d{1,5})$/;
 
-/** Returns whether any grant lets `src` connect to a port of `dst`, which is one of a device's tags. */
+/** Returns whether any tailnet grant lets `src` connect to the given protocol and port of the tag `dst`. */
 export function mayReach(
   policy: Pick<TailnetPolicy, "grants">,
   src: string,

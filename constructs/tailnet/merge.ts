@@ -127,8 +127,8 @@ const allHostsIn = (tags: string): string =>
   `(length(hosts) > 0 && alltrue([for host in hosts : contains(${tags}, host)]))`;
 
 /**
- * HCL condition: the platform owns the grant `entry`. `&&` does not short-circuit, so a `for` filter avoids comparing
- * the ports of other grants.
+ * HCL condition: the platform owns the tailnet grant `entry`. A `for` filter restricts the port comparison to grants
+ * whose destinations are all the platform's tags, because HCL's `&&` does not short-circuit.
  */
 const IS_OUR_GRANT = bind(
   "hosts",

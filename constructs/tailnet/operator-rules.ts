@@ -83,8 +83,8 @@ const OVERLY_PERMISSIVE_RULES = `[for found in [for rule in ${local("operatorRul
   if length(found.opened) > 0]`;
 
 /**
- * HCL for the logins of the users who own the nodes that are still untagged. headscale writes a login without a domain
- * as "name@".
+ * HCL for the logins of the users who own the nodes that are still untagged. They are in lower case, and without the
+ * trailing "@" that headscale adds to a login without a domain.
  */
 const NODE_OWNER_LOGINS = `flatten(${local("nodes")}[*].owners)`;
 

@@ -64,7 +64,8 @@ export class WitnessDevice extends Construct {
         ],
       },
     });
-    // Use a cdktf token, because `assertPlain` rejects any other interpolation in a script.
+    // Expose the address as a cdktf token instead of a literal `${…}`, which `assertPlain` would reject in a node's
+    // script.
     this.address = Token.asString(ref(`terraform_data.${record.friendlyUniqueId}.output.address`));
   }
 }

@@ -10,8 +10,8 @@ import { DataVultrInstances } from "../../bindings/vultr/data-vultr-instances";
 import type { Environment } from "../../environments/schema";
 
 /**
- * Maximum length of the hostname before its timestamp. A device name is limited to 63 characters, and an auth key's
- * description to 50.
+ * Maximum length of the witness's hostname before its timestamp. The full hostname must fit a Tailscale device name (63
+ * characters), and is also used as the auth key's description (50).
  */
 const MAX_HOSTNAME_PREFIX_LENGTH = 35;
 

@@ -1,6 +1,6 @@
 /**
- * Recognizes the app among Nomad jobs that the platform did not register. A worker in such a job acquires no lease, so
- * the platform's worker must not run at the same time.
+ * Recognizes the app among Nomad jobs that the platform did not register. A worker in such a job does not acquire the
+ * Consul lease that keeps the worker a singleton, so the platform's worker must not run at the same time.
  */
 
 /**

@@ -6,8 +6,8 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import { loadShellScript } from "../../shell-script";
 
 /**
- * Comment that marks the /etc/hosts entry for Nomad's JWKS host name. Nomad's systemd unit adds that entry when only
- * some Consul servers run on the nodes.
+ * Comment that marks the /etc/hosts entry for Nomad's JWKS host name, so that the entry can be found and removed.
+ * Nomad's systemd unit adds the entry where `needsJwksHostsEntry` is true.
  */
 export const HOSTS_MARK = "# gvfx-jwks";
 

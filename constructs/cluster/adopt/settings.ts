@@ -7,7 +7,10 @@ import { NODE_CLASS, NOMAD_DYNAMIC_PORTS } from "../../../contracts/services";
 import { loadShellScript } from "../../shell-script";
 import { formatRewrites, type Rewrite } from "./config-reader";
 
-/** A rule that resets one of the operator's Nomad settings during adoption. */
+/**
+ * A rule that overwrites a setting of the operator's Nomad agent during adoption, because it conflicts with the
+ * platform's configuration.
+ */
 export interface Reset extends Rewrite {
   /** Why the setting is reset. Shown in the adoption plan. */
   readonly reason: string;

@@ -17,8 +17,7 @@ export const FOREIGN_AGENT_FIX =
 /**
  * Returns the shell variables that FOREIGN_AGENTS reads.
  * @param root prefix of every path, for tests
- * @param name the node's name.
- * @default a node without an existing Consul agent
+ * @param name the node's name. If omitted, the node is assumed to have no existing Consul agent
  */
 export function ownershipSettings(
   env: Environment,

@@ -65,8 +65,8 @@ export interface ApplyTimings {
    */
   readonly switchWait?: Duration;
   /**
-   * How long the other servers have to stop their former Nomad agents during an adoption.
-   * @default 15 s: a former leader marks a client down after 20 s without a heartbeat
+   * How long an adopted server waits for the other servers to stop their former Nomad agents before it rolls back.
+   * @default 15 s, which is less than the 20 s without a heartbeat after which a former leader marks a client down
    */
   readonly switchGrace?: Duration;
 }
