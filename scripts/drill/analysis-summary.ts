@@ -46,7 +46,7 @@ export interface CaseSummary {
   readonly policies: Readonly<Record<WorkerJobPolicy, WorkerPolicySummary>> | null;
   /** Numbers of duplicate orders, ingestion runs and rows, summed over the repetitions. */
   readonly duplicates: DuplicateCounts;
-  /** Recovery time; null if any repetition did not recover in time. */
+  /** Time until the lab was healthy after the fault or operator action; null if any repetition timed out first. */
   readonly recoveredMs: WorstAndMedian | null;
 }
 

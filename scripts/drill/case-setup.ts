@@ -149,8 +149,9 @@ async function ensureNomadLeader(
     async () => (await stage.operator.servers()).find((server) => server.leader)?.name === target.name,
     () => `${target.name} did not become Nomad's leader`,
   );
-  // Wait until every node has sent a heartbeat. Until then, a new Nomad leader allows a node failover_heartbeat_ttl,
-  // and would detect its loss half a minute late. A separate drill case covers that.
+  // Wait until every node has sent a heartbeat to the current Nomad leader. A new leader gives a node that it has not
+  // heard from the longer failover_heartbeat_ttl, and would detect that node's loss half a minute late. Another drill
+  // case tests that delay.
   await stage.wait(stage.heartbeat.plus(Duration.seconds(1)));
 }
 

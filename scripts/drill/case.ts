@@ -49,7 +49,10 @@ export type CaseStep =
       readonly fault: LastingFault;
       readonly at: FaultTarget;
       readonly for: FaultDuration;
-      /** Makes the step wait for a replacement worker, even if that starts only after the fault is reverted. */
+      /**
+       * Waits for a replacement worker before the case's next step, even if the worker starts only after the fault is
+       * reverted.
+       */
       readonly replaces?: true;
     }
   | { readonly fault: MomentaryFault; readonly replaces?: true }
@@ -69,7 +72,10 @@ export type CaseStep =
 export interface CasePreconditions {
   /** The machine that must be Nomad's leader. @default any */
   readonly leader?: "worker-node" | "other" | "witness";
-  /** Moves the worker off the data node first, where the fault would also take down Postgres. @default false */
+  /**
+   * Moves the worker off the data node before the case, so that the fault does not also take down Postgres.
+   * @default false
+   */
   readonly awayFromData?: true;
   /** Runs both workers with a wall clock that the drill can shift. @default false */
   readonly movableClock?: true;
@@ -80,7 +86,7 @@ export interface CaseExpectations {
   readonly overlap?: Duration;
   /** Longest time allowed without a worker. @default no limit, for a fault that keeps the worker down while it lasts */
   readonly gap?: Duration;
-  /** The platform guarantee that `gap` or `overlap` measures, if any. */
+  /** Id of the guaranteed time limit that this case measures through its `gap` or `overlap` expectation, if any. */
   readonly bound?: TimingGuaranteeId;
   /** The original worker process must keep running. */
   readonly undisturbed?: true;

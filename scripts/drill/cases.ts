@@ -20,9 +20,10 @@ function guaranteedLimit(id: TimingGuaranteeId): Duration {
 /** Expectation for a planned handover: the standby is already running, and waits only for the lease. */
 export const EXPECT_HANDOVER: CaseExpectations = { gap: guaranteedLimit("hand-over"), bound: "hand-over" };
 /**
- * Expects the worker to keep running or be handed over. A Nomad client that connects to the frozen server blocks in the
- * TLS handshake until the machine resumes, because Nomad sets no deadline there (helper/tlsutil/config.go,
- * WrapTLSClient; helper/pool/pool.go). Its healthy node then counts as disconnected. Seen once in seven runs.
+ * Expects the worker to keep running or be handed over while the Nomad leader's machine is paused. A handover can occur
+ * because a Nomad client that connects to the paused server blocks in the TLS handshake, where Nomad sets no deadline
+ * (helper/tlsutil/config.go, WrapTLSClient; helper/pool/pool.go). The client's healthy node then counts as
+ * disconnected. Seen once in seven runs.
  */
 const EXPECT_OPTIONAL_HANDOVER: CaseExpectations = {
   gap: guaranteedLimit("hand-over"),
@@ -45,7 +46,7 @@ const EXPECT_NO_OVERLAP: CaseExpectations = {};
  * lock-delay, 32 s, and Nomad's detection of a lost node, 16 s.
  */
 const PAST_LEASE_EXPIRY = Duration.seconds(40);
-/** Fault duration required by the paused-node and Consul-outage cases. */
+/** Duration of the fault in the drill cases that pause the worker's node or stop all Consul servers. */
 const ONE_MINUTE = Duration.seconds(60);
 /**
  * Duration of a brief partition: shorter than the heartbeat grace, and than the time after which the lease wrapper
@@ -68,7 +69,10 @@ const WAIT_AFTER_BRIEF_PARTITION = Duration.seconds(10);
  * minimum TTL, plus the grace.
  */
 const WAIT_AFTER_AGENT_KILL = Duration.seconds(20);
-/** How long Consul's new leader keeps a session that is not renewed: twice its TTL. */
+/**
+ * Wait after restarting Consul's leader: twice the lease's session TTL, which is how long the new leader keeps a
+ * session that is not renewed.
+ */
 const WAIT_AFTER_CONSUL_ELECTION = Duration.seconds(20);
 /** How long the worker jobs stay scaled to two: enough for the second plain worker to start and run for a while. */
 const DOUBLE_COUNT_DURATION = Duration.seconds(15);

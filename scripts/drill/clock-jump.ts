@@ -46,8 +46,8 @@ export async function injectClockJumps(at: ClockJumpDependencies, mark: Timeline
 }
 
 /**
- * Writes the clock offset file from the node. A process started inside the container would be unknown to the lease
- * wrapper.
+ * Shifts both workers' wall clocks by writing their clock offset files. It writes from the node, to avoid starting a
+ * process inside the container that the lease wrapper does not know.
  */
 async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, seconds: number): Promise<void> {
   const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(LEASELESS_WORKER_JOB))];

@@ -25,8 +25,8 @@ export class DrillClock {
   }
 
   /**
-   * Refines the clock offset with a timestamp that was just received. Transit delay makes every sample too early, so
-   * the largest offset is the most accurate.
+   * Refines the estimated offset of the lab's clock with a lab timestamp that was just received. Transit delay makes
+   * every estimate too small, so the largest one is kept.
    */
   sample(theirs: number): void {
     this.offsetMs = Math.max(this.offsetMs ?? -Infinity, theirs - this.hrtime());

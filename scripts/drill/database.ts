@@ -7,7 +7,7 @@ import { requireJson } from "../systems/http";
 import type { DuplicateCounts } from "./result";
 import { callFunction } from "../systems/convex/functions";
 
-/** `source_id` of ingestion runs that the API's test double starts. They are not attributed to a worker. */
+/** `source_id` of the ingestion runs that the API's test double starts. These runs are not attributed to a worker. */
 const BACKFILL_SOURCE = "manual";
 
 const ingestionRunSchema = z.object({
@@ -36,8 +36,8 @@ const queryResponseSchema = <T extends z.ZodType>(row: T) =>
 /** Query timeout. It allows for a full scan of a table that a long drill has filled. */
 const QUERY_TIMEOUT = Duration.seconds(60);
 /**
- * Upper bound on the test double's ingestion runs. The query looks back this far to include one that began before the
- * case.
+ * Longest duration of an ingestion run of the worker's test double. The duplicate query looks back this far, to include
+ * a run that began before the drill case.
  */
 const MAX_INGESTION_RUN_DURATION = Duration.seconds(15);
 

@@ -28,7 +28,10 @@ export interface DrillCaseEvidence {
   readonly duplicates: DuplicateCounts;
   /** Times at which leased workers' orders reached the exchange. */
   readonly workerOrders: readonly number[];
-  /** Upper bound on the overlap of leased workers since the previous run, or since the drill began. */
+  /**
+   * Upper bound on the time in which two leased workers ran at once before this drill run, counted from the end of the
+   * previous run or from the drill's start.
+   */
   readonly overlapBeforeMs: number;
   /**
    * Number of ingestion runs written by the last leased worker. It writes none if a previous worker's stale ingestion
@@ -38,11 +41,11 @@ export interface DrillCaseEvidence {
 }
 
 export interface DrillCaseObservation {
-  /** When the observation began. */
+  /** When the recording of the drill case began. */
   readonly from: number;
   /**
-   * Ends the observation and collects the evidence up to `to`.
-   * @throws Error if a source does not respond, which makes the run inconclusive
+   * Stops recording the drill case, and collects its evidence up to the time `to`.
+   * @throws Error if an evidence source does not respond, which makes the run inconclusive
    */
   readonly end: (to: number) => Promise<DrillCaseEvidence>;
   /** Ends the observation without collecting evidence. */

@@ -90,7 +90,7 @@ export function countOrders(
   const began = new Map<string, number>();
   for (const { policy, instance, from } of stretches)
     if (policy === "lease") began.set(instance, Math.min(from, began.get(instance) ?? Infinity));
-  // An order is late if the worker that replaced its sender had already started.
+  // Count an order as late if a worker that started after its sender was already running when the order arrived.
   const late = within.filter(({ clientOrderId, agent, at }) => {
     const own = began.get(agent ?? "");
     return (

@@ -5,7 +5,7 @@ import type { DrillCaseRun, ExpectationResult } from "./result";
 export type RunMeasurements = Pick<DrillCaseRun, "measures" | "duplicates" | "recoveredMs"> & {
   /** Nomad's error message if it rejected the operator's request; otherwise undefined. */
   readonly refused: string | undefined;
-  /** Upper bound on the overlap of leased workers since the previous run. */
+  /** Upper bound on the time in which two leased workers ran at once between the previous drill run and this one. */
   readonly overlapBeforeMs: number;
   /** Number of ingestion runs written by the leased worker that ran last. */
   readonly lastWorkerRuns: number;

@@ -11,8 +11,8 @@ import { WORKER_GROUP } from "./worker-jobs";
 import { UnexpectedResponse } from "../systems/http";
 
 /**
- * Time allowed for an auto-revert. Nomad fails a crashing version at its deadline, 90 s in a lab; the rest covers the
- * steps before and after.
+ * Time allowed for Nomad to auto-revert a crashing job version. The deployment fails at its deadline, 90 s in a lab;
+ * the rest is margin for the work before and after that deadline.
  */
 const REVERT_TIMEOUT = Duration.seconds(150);
 /** Poll interval. A Nomad evaluation takes tens of milliseconds. */
@@ -124,8 +124,9 @@ export class JobActions {
   }
 
   /**
-   * Stops a job, and registers it again once Nomad has decided to stop its allocations, which is when `nomad job stop`
-   * returns. Registering earlier would stop nothing. The job is registered again even after an error.
+   * Stops a job, and registers it again once Nomad has marked its allocations to be stopped, which is when `nomad job
+   * stop` returns. An earlier registration would leave the allocations running. The job is registered again even after
+   * an error.
    */
   private async stopAndReregister(job: RegisteredJob, purge: boolean): Promise<void> {
     const { jobs, wait } = this.at;

@@ -47,7 +47,7 @@ export function withoutDrillChanges(job: RegisteredJob): RegisteredJob {
   }));
 }
 
-/** Returns whether a drill stopped the job or left its own environment variables in it. */
+/** Returns whether the job is stopped, or still has environment variables that a drill added. */
 export function isStoppedOrHasDrillEnv(job: RegisteredJob): boolean {
   return (
     job.Stop === true ||

@@ -52,7 +52,7 @@ export interface OpenDrillLabOptions {
   readonly say: (line: string) => void;
   /** The container engine. @default the local engine */
   readonly engine?: DockerClient;
-  /** Skips setup and health checks, for a caller that only cleans up. @default false */
+  /** Skips the lab's drill setup and health checks, for a caller that only cleans up after a drill. @default false */
   readonly bare?: boolean;
 }
 
@@ -258,7 +258,8 @@ async function prepareLab(
 
 /**
  * Waits for the leased worker's first heartbeat ticks.
- * @throws Error if none arrive, for example because the worker is not this version's test double
+ * @throws Error if none arrive, for example because the lab does not run the current version of the worker's test
+ * double
  */
 async function seen(
   reader: HeartbeatTickReader,

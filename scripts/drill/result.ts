@@ -218,7 +218,9 @@ export type AbortedRun = Pick<DrillCaseRun, "caseId" | "title" | "repetition" | 
  */
 export interface CarriedOverRuns {
   readonly commit: string;
-  /** The settings that differed from the report's, by name. */
+  /**
+   * The environment settings under which these runs were measured, by name. Lists only those that have since changed.
+   */
   readonly values: Readonly<Record<string, string>>;
   readonly runs: readonly { readonly caseId: string; readonly repetitions: readonly number[] }[];
 }

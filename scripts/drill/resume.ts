@@ -43,8 +43,8 @@ export function carryOverValidRuns(
   );
   const runs = report.runs.filter(({ caseId }) => !again.has(caseId));
   const differing = Object.fromEntries(changed.map((name) => [name, then[name] ?? "unset"]));
-  // Add the changed settings to the runs kept from earlier resumes too. A value that those runs already recorded takes
-  // precedence.
+  // Runs kept from earlier resumes also ran under the old values of the changed settings, so record those values for
+  // them too. A value that is already recorded for those runs takes precedence.
   const older = (report.earlier ?? []).map((it) => ({
     ...it,
     values: Object.fromEntries(
@@ -91,14 +91,17 @@ export function mayLoseNomadLeader({ given, steps }: DrillCase): boolean {
   });
 }
 
-/** Removes the cases that will be repeated from the records of earlier runs, and drops records that become empty. */
+/**
+ * Removes the drill cases that will be repeated from each group of carried-over runs, and drops groups that become
+ * empty.
+ */
 function withoutRepeatedCases(earlier: readonly CarriedOverRuns[], again: ReadonlySet<string>): CarriedOverRuns[] {
   return earlier
     .map((it) => ({ ...it, runs: it.runs.filter(({ caseId }) => !again.has(caseId)) }))
     .filter(({ runs }) => runs.length > 0);
 }
 
-/** Removes from the newest record the runs that an older record already lists. */
+/** Removes from the newest group of carried-over runs those that an older group already lists. */
 function withoutAlreadyListedRuns(newest: CarriedOverRuns, older: readonly CarriedOverRuns[]): CarriedOverRuns {
   const known = (caseId: string, repetition: number): boolean =>
     older.some(({ runs }) => runs.some((it) => it.caseId === caseId && it.repetitions.includes(repetition)));

@@ -15,14 +15,14 @@ const BASELINE_PERIOD = Duration.seconds(3);
 /** How long the lab must stay healthy. Anything about to fail does so within one health check interval. */
 const MIN_HEALTHY_TIME = Duration.seconds(3);
 /**
- * Observation time after recovery. A second worker would start within 4 s; the rest shows that the worker outlived that
- * time even if its last ticks stall.
+ * How long to keep observing after the lab has recovered. A duplicate worker would start within 4 s. The added
+ * `MAX_WORKER_STALL_MS` ensures that heartbeat ticks cover those 4 s even if the worker stalls.
  */
 const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_WORKER_STALL_MS));
 const POLL_INTERVAL = Duration.ms(500);
 /**
- * Time allowed for recovery, as in scripts/lab/outages: twice a Nomad template's longest retry interval, plus time for
- * the recovery steps that follow.
+ * Time allowed for the lab to become healthy after a fault, as in scripts/lab/outages: twice a Nomad template's longest
+ * retry interval, plus time for the rest of the recovery.
  */
 export const RECOVERY_TIMEOUT = Duration.minutes(3);
 /** Time allowed for a replacement worker to start. After that, the fault is healed and the run is evaluated anyway. */

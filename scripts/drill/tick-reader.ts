@@ -137,7 +137,7 @@ export class HeartbeatTickReader {
   /** Handles one line of the reader's output. Returns true if the line marks a completed scan. */
   private handleLine(node: string, line: string, offsets: Record<string, number>): boolean {
     const parsed = readerOutputSchema.safeParse(parseJson(line));
-    // Any other line is a Docker error about a stopped or paused machine.
+    // Ignore a line that is not from the tick reader program: it is a Docker error about a stopped or paused machine.
     if (!parsed.success) return false;
     const { data } = parsed;
     if ("path" in data) {

@@ -59,7 +59,7 @@ export class WorkerJobs {
 
   /** Removes the plain job in any state; does nothing when there is none. */
   async removePlain(): Promise<void> {
-    // A paused container cannot be stopped.
+    // Unpause the plain worker's containers first, because a paused container cannot be stopped.
     for (const { node, container } of await this.tasks(LEASELESS_WORKER_JOB))
       await this.engine.inside(node.container).call(["unpause", container]);
     await this.operator.deregister(LEASELESS_WORKER_JOB, true);

@@ -2,7 +2,10 @@
 
 interface ClaimRule {
   readonly label: string;
-  /** Command that resumes half-done work; `revert` undoes it. A claim without `resume` ends with its process. */
+  /**
+   * Command that resumes half-done work; `revert` is the command that undoes the work. A claim without `resume` ends
+   * when its process exits.
+   */
   readonly resume?: string;
   readonly revert?: string;
   /**
@@ -28,7 +31,8 @@ export type ClaimKind =
 
 export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
   "data-move": { label: "a data move", resume: "data move --resume", revert: "data move undo" },
-  // A data plane that is lost during a cutover must be restored before the cutover can continue.
+  // A restore may run while a cutover is suspended, because a data plane lost during the cutover must be restored
+  // before the cutover can continue.
   restore: {
     label: "a restore in place",
     resume: "data restore --start",
@@ -39,10 +43,10 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
   // The rollbacks to legacy ("roll-back" and "give-legacy") must not be blocked by a hanging deploy.
   "roll-back": { label: "a cutover's roll-back", resume: "cutover roll-back", allows: ["deploy", "kit"] },
   "give-nomad": { label: "a handover of the worker to Nomad" },
-  // Before a data move can be undone, legacy must own the worker.
+  // A handover to legacy may run during a data move, because legacy must own the worker before the move can be undone.
   "give-legacy": { label: "a handover of the worker to legacy", allows: ["data-move", "deploy", "kit"] },
   import: { label: "an import into a running Convex" },
-  // A backfill or a restart may be needed to fix a failed cutover gate.
+  // A backfill and a restart may run while a cutover is unfinished, because they may be needed to fix a failed gate.
   backfill: { label: "a backfill", allows: ["cutover", "deploy"] },
   restart: { label: "a restart of jobs with new secrets", allowsSuspended: ["data-move", "cutover", "roll-back"] },
   // A deploy may be needed to fix a stuck procedure. `blocksDeploy` restricts deploys during a restore.

@@ -21,7 +21,10 @@ const claimSchema = z.object({
    * `until`.
    */
   downtime: z.object({ step: z.string(), until: z.string() }).optional(),
-  /** Stacks that a suspended restore allows to be deployed, because its volumes are consistent. */
+  /**
+   * Stacks that may be deployed while this restore is suspended. Set only if the restore left the data volumes
+   * consistent.
+   */
   deployable: z.array(z.string()).readonly().optional(),
 });
 export type Claim = z.infer<typeof claimSchema>;
@@ -64,7 +67,7 @@ export async function updateClaims(
  */
 export function parseClaims(value: string | undefined): readonly Claim[] {
   if (value === undefined || value === "") return [];
-  // An earlier release stored a data move's claim as plain text: "20260101T120000Z on laptop".
+  // Also accept an earlier release's format, a data move's claim as plain text: "20260101T120000Z on laptop".
   const [, id, by] = /^(\d{8}T\d{6}Z\S*) on (.+)$/.exec(value) ?? [];
   if (id !== undefined) return [{ kind: "data-move", id, by, since: parseMoveTime(id), run: id, beat: null }];
   const claims = z.array(claimSchema).safeParse(parseJson(value)).data;

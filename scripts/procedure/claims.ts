@@ -14,8 +14,8 @@ export type { Claim, ClaimKind, HeldClaim };
 
 export interface ClaimStatus extends Claim {
   /**
-   * Once its process has exited, a resumable claim is "half-done" and blocks other commands. Any other claim is then
-   * "stale".
+   * "running" while the claim's process is alive. After the process exits, a resumable claim is "half-done" and blocks
+   * other commands; any other claim is "stale".
    */
   readonly state: "running" | "half-done" | "stale";
   /** Command that resumes the work, if it is resumable. `revert` undoes the work instead. */

@@ -19,8 +19,8 @@ export class JsonLinesFile<Entry> {
   ) {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const text = existsSync(path) ? readFileSync(path, "utf8") : "";
-    // A last line without a newline is from an interrupted write, such as a power loss. Nothing depends on it yet, so
-    // it is ignored.
+    // Ignore a last line without a newline. It is from an append that was interrupted, for example by a power loss, so
+    // no caller has acted on it.
     const completeLines = text.slice(0, text.lastIndexOf("\n") + 1);
     if (completeLines.length < text.length) this.incompleteLineOffset = Buffer.byteLength(completeLines);
     this.cachedEntries = completeLines

@@ -1,4 +1,7 @@
-/** Shows all steps as a live list at a terminal. listr2 only draws: each of its tasks waits for the runner's step. */
+/**
+ * Shows a procedure's steps as a live list on a terminal. The listr2 tasks only display progress; the procedure runner
+ * executes the steps.
+ */
 import type { ListrTask } from "listr2";
 import { listenForNotices } from "../command/notices";
 import { formatDoneStep, type StepReporter, type StepDisplay } from "./reporter";
@@ -8,7 +11,7 @@ const REDRAW_MS = 1_000;
 
 /** Creates a reporter that shows the steps as a live list. Steps that are planned during the run are not listed. */
 export async function createListReporter(steps: Steps): Promise<StepReporter> {
-  // Loaded on demand: output to a pipe does not need it.
+  // Import listr2 lazily, because piped output does not need it.
   const { Listr } = await import("listr2");
   const waiting: Row[] = [];
   const createTasks = (sequence: Steps): ListrTask[] =>
@@ -31,7 +34,7 @@ export async function createListReporter(steps: Steps): Promise<StepReporter> {
   const drawn = list.run().catch(() => undefined);
   return {
     start(step) {
-      // The same step may be listed several times.
+      // Take the step's first row that has not started, because a step may be listed several times.
       const index = waiting.findIndex((row) => row.step === step);
       return index < 0 ? undefined : waiting.splice(index, 1)[0];
     },

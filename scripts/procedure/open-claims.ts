@@ -12,7 +12,7 @@ import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim 
 import { withLocks, type ActiveClaim } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
-/** Returns the Consul token to use once the command has revoked the token that it started with. */
+/** Returns the new Consul token for a command that revokes its own token while it runs. */
 type ReplacementTokenSource = () => string | undefined;
 let readImpliedClaim: ClaimReader | undefined;
 
@@ -37,8 +37,8 @@ export function openClaims(connection: Connection, say?: (line: string) => void)
 }
 
 /**
- * Returns a client for only the claims stored in Consul. It skips the cutover's ledger, which needs Nomad and can only
- * add a suspended claim.
+ * Returns a client for only the claims stored in Consul. Unlike `openClaims`, it does not derive a claim from the
+ * cutover's ledger: reading the ledger needs Nomad, and could only add a suspended claim.
  */
 export function openStoredClaims(
   connection: Connection,

@@ -116,8 +116,8 @@ async function runSteps<Result>(
   }
 
   /**
-   * Records the next step's planned downtime in the procedure's claim. The downtimes of consecutive steps join without
-   * a gap; the first step without a downtime ends it.
+   * Records the next step's planned downtime in the procedure's claim, or clears it if the step has none. One step's
+   * downtime directly replaces the previous step's, so there is no gap between them.
    */
   async function declareDowntime(next: PlannedDowntime | undefined): Promise<void> {
     if (!next) await scope.claim?.endDowntime();

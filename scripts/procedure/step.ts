@@ -9,11 +9,15 @@ export interface Step<Result = unknown> {
   /** Whether the step starts even after an interrupt, because stopping before it would be unsafe. @default false */
   readonly uninterruptible?: boolean;
   /**
-   * Planned downtime during the step. Consecutive steps with the same object share one deadline.
+   * Planned downtime during the step. If consecutive steps reference one `PlannedDowntime` instance, its `atMost`
+   * limits their total time.
    * @default none: the guardian pages if the worker stops
    */
   readonly downtime?: PlannedDowntime;
-  /** Size of the work, in the unit of `advance`. @default unknown */
+  /**
+   * Amount of work at which the step's progress is complete, in the unit passed to `StepContext.advance`.
+   * @default unknown
+   */
   readonly total?: number;
   /** Whether to omit the step from the progress display. @default false */
   readonly hidden?: boolean;

@@ -28,7 +28,8 @@ export function catchErrorMessage(work: Promise<unknown>): Promise<string | unde
 }
 
 /**
- * Probes each target until `signal` aborts or `stop` is called. `done` waits for probes in flight.
+ * Probes each target until `signal` aborts or the returned `stop` is called. The returned `done` waits for probes in
+ * flight.
  * @param everyMs interval between probes of a target that responds in time
  */
 export function startProbing(

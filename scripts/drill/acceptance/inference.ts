@@ -29,8 +29,8 @@ export interface InferenceDrillCluster extends DrillCluster {
 }
 
 /**
- * Longest inference outage allowed: three HAProxy health checks a second apart, plus one request that waits for the
- * first of them (docs/decisions/0002-gateway.md).
+ * Longest inference outage allowed. Covers the three HAProxy health checks, a second apart, that mark a replica down,
+ * plus one request that waits for the first check (docs/decisions/0002-gateway.md).
  */
 const MAX_OUTAGE_MS = 10_000;
 /** Time for a training request to reach its replica and be counted by the gateway. */
@@ -65,8 +65,8 @@ export async function runInferenceDrill(
   const unable = await catchErrorMessage(world.infer(dataNode));
   if (unable !== undefined)
     return preconditionFailureOutcome("the RL service infers", unable, `see why: gvfx why ${JOBS.rlService}`);
-  // Two concurrent trainings go to different replicas, because the gateway picks the replica with fewer requests.
-  // Nothing else is requested meanwhile.
+  // Start one training run on each replica. The gateway picks the replica with fewer requests in flight, so two
+  // concurrent runs go to different replicas as long as nothing else is requested.
   const trainings: Promise<string | undefined>[] = [];
   for (let n = 0; n < 2; n++) {
     trainings.push(catchErrorMessage(world.train(dataNode)));

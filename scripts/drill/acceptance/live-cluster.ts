@@ -74,7 +74,8 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
     restartAllocation: (id) => nomad.restartAllocation(id),
     longestIngestionGap: (since) => longestIngestionGap(data, pairs, since),
     files: convexFiles(convexAddress(connection, "nomad"), signal),
-    // In production the service requires a model (strict inference), so a small one is trained on first use.
+    // In production the RL service rejects inference without a model (strict inference), so the first request trains a
+    // small one.
     infer: async (gateway) =>
       void (await postJson(
         `${rl.get(gateway)}/inference`,

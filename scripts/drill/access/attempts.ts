@@ -22,9 +22,9 @@ export function portsToTest({ grants }: Pick<TailnetPolicy, "grants">): number[]
 }
 
 /**
- * Lists the connections to attempt from one machine, limited to those that the platform's tailnet policy decides. The
- * operator's own rules also apply to a machine that keeps its user identity, so none of its ports is expected to be
- * blocked.
+ * Lists the connections to attempt from one machine, limited to those that the platform's tailnet policy decides. No
+ * port of an untagged (user-owned) machine is expected to be blocked, because tailnet rules that the operator wrote
+ * also apply to it.
  * @param machines the environment's machines; traffic between two machines without a platform tag is not tested
  * @param people groups whose access a machine with a user identity may also have
  */

@@ -90,7 +90,7 @@ async function attemptConnections(plans: readonly HostAttempts[], signal: AbortS
       .filter(({ attempts }) => attempts.length > 0)
       .map(async ({ from, attempts }) => {
         const targets = attempts.map(({ to, port }) => `${to.address}:${port}`);
-        // One derived signal per host, because a dozen child processes would otherwise listen on the same signal.
+        // Derive one abort signal per host, so that a dozen child processes do not exceed one signal's listener limit.
         const answered = await findReachableTargets(from, targets, AbortSignal.any([signal]));
         return [...answered].map((target) => `${from.name} ${target}`);
       }),

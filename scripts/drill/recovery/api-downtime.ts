@@ -5,7 +5,7 @@ import { request } from "../../systems/http";
 
 /** The route to probe. Unlike most of the app's routes, it fails when the data store does. */
 const PROBE_PATH = "/data-sources/status";
-/** Probe interval: precise enough for a one-minute limit. */
+/** Interval between API probes: short enough to tell whether an outage lasted a minute. */
 const PROBE_INTERVAL = Duration.seconds(2);
 /** Probe timeout. It allows for a gateway's retry on another replica after two seconds. */
 const PROBE_TIMEOUT = Duration.seconds(5);

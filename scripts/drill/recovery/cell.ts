@@ -64,7 +64,10 @@ export const PAGING_TIME_LIMIT = Duration.seconds(60);
 const ALERT_RESOLVE_TIMEOUT = Duration.seconds(40);
 /** A job that has not recovered within this time needs an operator. */
 export const RECOVERY_TIMEOUT = Duration.minutes(5);
-/** How long the lab must stay healthy. A job that is about to fail does so within its health check interval. */
+/**
+ * How long the lab must stay healthy to count as recovered. A job that is about to fail does so within its health check
+ * interval.
+ */
 const MIN_HEALTHY_TIME = Duration.seconds(6);
 const POLL_INTERVAL = Duration.seconds(1);
 

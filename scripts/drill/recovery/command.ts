@@ -118,7 +118,7 @@ Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two wo
             results.push(await runRecoveryMatrixCell(cell, scene));
             saveResults(results, seed, startedAt);
             say(formatCellOutcome(results.at(-1)!));
-            // Stop here: what this run left broken would distort the next run's result.
+            // Skip the remaining faults if the lab did not recover, because the damage would distort their results.
             if (results.at(-1)!.wellAfterSeconds === null) break;
           }
         } catch (error) {
@@ -144,7 +144,8 @@ function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryM
 }
 
 /**
- * Writes the results to newest.json. A seeded sample also gets its own file, which a partial rerun does not overwrite.
+ * Writes the recovery drill's results to newest.json. Results of a seeded random sample of faults also go to a file of
+ * their own, so that rerunning a few faults does not overwrite them.
  */
 function saveResults(results: readonly RecoveryResult[], seed: number | undefined, startedAt: Date): void {
   mkdirSync(RESULTS_FOLDER, { recursive: true });

@@ -24,7 +24,8 @@ const REQUESTS_PER_SECOND = 5;
 /** Delay between restoring two groups of machines, to simulate some starting more slowly than others. */
 const STAGGERED_START_DELAY = Duration.seconds(30);
 /**
- * Machines that a power failure spares: those that provide access to the lab, and those that simulate external systems.
+ * Machines that stay up in a simulated power failure: those that provide access to the lab, and those that simulate
+ * external systems.
  */
 const SPARED_MACHINES = ["operator", "control", "registry", "exchange", "device", "guest", "exit", "legacy"];
 

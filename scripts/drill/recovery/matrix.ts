@@ -24,7 +24,7 @@ export interface RecoveryFault {
    * @default false
    */
   readonly stopsNomad?: true;
-  /** The lab's alert receiver is on the same machine, so no page can arrive during the fault. @default false */
+  /** Whether the fault also stops the lab's alert receiver, so that no page can arrive during it. @default false */
   readonly stopsReceiver?: true;
 }
 
@@ -129,7 +129,8 @@ export interface RecoveryMatrixCell {
   readonly moment: InterruptedOperation;
   readonly lasts: Duration;
   /**
-   * Maximum duration of the fault. If no page has arrived after `lasts`, the fault continues until one does.
+   * Maximum duration of the fault. If nobody has been paged after the normal duration (`lasts`), the fault continues
+   * until a page arrives or this limit is reached.
    * @default lasts
    */
   readonly atMost?: Duration;

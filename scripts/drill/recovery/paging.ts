@@ -23,7 +23,7 @@ export type ReceivedAlerts = z.output<typeof receivedAlertsSchema>;
 export interface PagingMeasurements {
   /** The first critical alert, with its delay from the start of the fault; null if none arrived. */
   readonly page: { readonly afterSeconds: number; readonly kind: string; readonly summary: string } | null;
-  /** Ids of the causes that critical alerts named, in order. */
+  /** Ids of the outage causes that the received critical alerts reported, in order. */
   readonly causes: readonly string[];
   readonly resolutions: number;
   /**
@@ -52,7 +52,7 @@ export function measurePaging(
   to: number,
   deadManInterval: Duration,
 ): PagingMeasurements & { readonly unresolved: boolean } {
-  // An alert that was raised earlier and delivered late belongs to another fault.
+  // Ignore alerts that were raised before this fault began, even if they were delivered during it.
   const raised = alerts.filter(({ at, body }) => Math.min(at, body.at ?? at) >= from);
   const critical = raised.filter(({ body }) => body.severity === "critical");
   const outages = raised.filter(({ body }) => OUTAGE_KINDS.includes(body.kind ?? "") && body.severity !== "warning");

@@ -32,7 +32,8 @@ export function shortCommit(commit: string): string {
 }
 
 /**
- * Describes the runs carried over from an earlier commit, and the settings that differed.
+ * Describes the runs that a resumed drill kept from an earlier commit, and the environment settings that have changed
+ * since.
  * @param code formats an identifier, for example with backticks
  */
 export function describeEarlierRuns(

@@ -2,7 +2,7 @@
 import { truncateToWidth, estimateTextWidth } from "../../deploy/preview/topology/drawing";
 import { MIN_TIMELINE_WIDTH_PX } from "./scale";
 
-/** Distance between a line and its label, in pixels. */
+/** Distance between an event's vertical line on the timeline and the event's label, in pixels. */
 export const LABEL_OFFSET_PX = 7;
 /** Minimum distance between two labels, in pixels. */
 const LABEL_GAP_PX = 6;
@@ -25,8 +25,9 @@ interface LabelBox extends PlacedLabel {
 }
 
 /**
- * Assigns each event's label to a row above the lanes: beside the top of the event's line, and high enough that no
- * other line crosses it. `share` is the line's position as a fraction of the width.
+ * Assigns each event's label to a row above the timeline's lanes: beside the top of the event's vertical line, and high
+ * enough that no other line crosses the label. An event's `share` is its position as a fraction of the timeline's
+ * width.
  */
 export function placeEventLabels(events: readonly { readonly share: number; readonly text: string }[]): PlacedLabel[] {
   const taken: LabelBox[] = [];
@@ -49,7 +50,8 @@ export function placeEventLabels(events: readonly { readonly share: number; read
 }
 
 /**
- * Positions a label to the right of its line if it fits, otherwise to the left. Truncates it if neither side has room.
+ * Positions a label to the right of its event's vertical line if it fits, otherwise to the left. Truncates the label if
+ * neither side has room.
  */
 function candidatePositions(x: number, text: string): Omit<LabelBox, "row">[] {
   const width = estimateTextWidth(text, "detail");
@@ -102,7 +104,7 @@ export interface DurationMarker {
 }
 
 export interface PlacedDurationLabel {
-  /** Position as a fraction of the width. */
+  /** The label's horizontal position, as a fraction of the timeline's width. */
   readonly at: number;
   /** Horizontal offset from `at`, in pixels. */
   readonly shift: number;

@@ -26,7 +26,7 @@ interface PolicyBlock {
   readonly policy: WorkerJobPolicy;
   readonly top: number;
   readonly lanes: readonly WorkerTimelineLane[];
-  /** The y coordinate at which the lanes end and the markers for overlaps and gaps begin. */
+  /** The y coordinate below the timeline's last lane, where the markers for worker overlaps and gaps begin. */
   readonly bottom: number;
 }
 
@@ -158,8 +158,8 @@ function spanText(from: number, to: number, { zero }: TimeScale): string {
 }
 
 /**
- * Renders duration markers for overlaps and gaps. Overlaps get label space first, then gaps, each longest first.
- * A label without room appears only in its line's tooltip.
+ * Renders the timeline's duration markers for worker overlaps and gaps. Overlaps get label space first, then gaps, each
+ * longest first. A label without room appears only in its marker's tooltip.
  */
 function dimensionsSvg(policy: WorkerJobPolicy, run: DrillCaseRun, scale: TimeScale, top: number, y: number): Html {
   const byLength = (intervals: readonly Interval[]): Interval[] =>

@@ -1,6 +1,6 @@
 /**
- * Reads the market catalog that was built into the frontend. Its pages render in the browser, so their HTML names no
- * pair.
+ * Reads the market catalog (the trading pairs) from the frontend's scripts, because the pages render in the browser and
+ * their HTML contains no pair names.
  */
 import type { MarketCatalog, Section } from "../../../contracts/markets";
 import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";

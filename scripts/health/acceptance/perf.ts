@@ -25,8 +25,8 @@ export interface LoadShape {
 }
 
 /**
- * Default load: the concurrency of the app's own scripts/perf (5 concurrent, 20 in total), with enough requests for a
- * 95th percentile.
+ * Default load for `gvfx perf`. The concurrency matches the app's own scripts/perf; their 20 requests are raised to
+ * 200, enough for a 95th percentile.
  */
 export const DEFAULT_LOAD_SHAPE: LoadShape = { concurrency: 5, iterations: 200 };
 

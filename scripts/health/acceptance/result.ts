@@ -57,7 +57,7 @@ export async function runAcceptanceChecks(
   checks: readonly AcceptanceCheck[],
   signal: AbortSignal,
 ): Promise<CheckResult[]> {
-  // Every request adds an abort listener. There are many, but each is removed when its request ends.
+  // Remove the signal's listener limit. Every request adds an abort listener, and removes it when it ends.
   setMaxListeners(0, signal);
   return Promise.all(
     checks.map(async ({ id, title, run }) => ({ id, title, outcome: await runCheckSafely(run, signal) })),
@@ -96,7 +96,7 @@ export function combineCheckResults(checks: readonly CheckResult[], again: strin
   };
 }
 
-/** Joins the first few sentences, and appends the number of omitted ones. */
+/** Joins the first `MAX_LISTED_ITEMS` sentences with semicolons, and appends the number of omitted ones. */
 export function formatTruncatedList(sentences: readonly string[]): string {
   const more = sentences.length - MAX_LISTED_ITEMS;
   return `${sentences.slice(0, MAX_LISTED_ITEMS).join("; ")}${more > 0 ? `; and ${more} more` : ""}`;

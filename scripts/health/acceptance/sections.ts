@@ -59,7 +59,7 @@ export function sectionChecks(options: SectionCheckOptions): AcceptanceCheck[] {
           ),
         ),
     },
-    // Check candles only for open sections. Sections stay closed until the data move has finished.
+    // Check candles only for a Gold or Crypto section that is open. Both stay closed until the data move has finished.
     ...(expected === "open" ? [candlesCheck(section, options)] : []),
   ]);
 }
@@ -111,7 +111,10 @@ function candlesCheck(
   };
 }
 
-/** Sends a request to the Nomad side, even while traffic goes to legacy, which has its own pages. */
+/**
+ * Sends a request to the app on Nomad even while the gateway routes traffic to legacy, whose pages are not the ones
+ * being checked.
+ */
 const requestNomadSide = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
   requestApp(url, { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT });
 

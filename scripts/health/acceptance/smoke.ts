@@ -15,7 +15,10 @@ import type { CutoverSide } from "../../systems/sides";
 import { formatTruncatedList, type AcceptanceCheck } from "./result";
 import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
 
-/** Response timeout. Reads go to Convex, which may be busy; the gateway allows ordinary calls the same time. */
+/**
+ * Response timeout, equal to the gateway's timeout for ordinary API calls. It is long because reads go to Convex, which
+ * may be busy.
+ */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 export interface SmokeOptions {
@@ -35,17 +38,18 @@ export interface SmokeOptions {
   readonly maxSilence: Readonly<Record<Feed, Duration>>;
   /** Candle interval to query: the shortest that is ingested. */
   readonly interval: string;
-  /** Time between two queries, within which a new row must arrive. */
+  /** Time to wait before querying a feed again. A new row must arrive within this time. */
   readonly apart: Duration;
   /** Returns whether a worker is known to be running, which decides whether missing rows are a failure. */
   readonly workerRuns: () => Promise<boolean>;
   /**
-   * Describes the workers if two are running, or if one runs without permission. Omitted if this cannot be determined.
+   * Describes the running workers if there are two, or if one runs on a side (legacy or Nomad) that does not own the
+   * worker. Omitted if this cannot be determined.
    */
   readonly twoWorkers?: () => Promise<string | undefined>;
   /**
-   * Returns the public address of the running worker's orders. Omitted if any address is allowed, or if it cannot be
-   * determined.
+   * Returns the public IP address from which the running worker sends orders. Omitted if the environment allows any
+   * egress address, or if the address cannot be determined.
    */
   readonly publicAddress?: () => Promise<WorkerState["publicAddress"]>;
   readonly wait: (time: Duration, signal: AbortSignal) => Promise<void>;
@@ -123,8 +127,8 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       title: "GET /ops/alerts",
       run: read("/ops/alerts", RESPONSE_SCHEMAS.alerts, rowCountFormatter("alert")),
     },
-    // Unlike the routes above, the following ones fail when the app's data store fails. No trading agent can run
-    // without that store.
+    // The following checks use API routes that fail when the app's data store fails; the routes checked above still
+    // return 200. No trading agent can run without that store.
     {
       id: "api-agents",
       title: "GET /agents",

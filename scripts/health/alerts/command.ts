@@ -32,8 +32,8 @@ const resultSchema = z.object({
 });
 
 /**
- * JavaScript that requests a test alert. It runs in the guardian's container, because the route accepts only loopback
- * requests.
+ * JavaScript that requests a test alert. It runs in the guardian's container, because the guardian's /alerts/test route
+ * accepts only loopback requests.
  */
 const TEST_ALERT_SCRIPT = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_PORT}/alerts/test", { method: "POST" })).text())`;
 

@@ -45,7 +45,7 @@ export async function startTerminalProgress(checks: readonly Check[]): Promise<D
           ),
       },
     ],
-    // The command handles an interrupt itself, and reports the results so far.
+    // Disable listr2's signal listeners, because doctor handles Ctrl-C itself and reports the results so far.
     { concurrent: true, registerSignalListeners: false, rendererOptions: { clearOutput: true } },
   );
   const running = list.run();

@@ -71,7 +71,7 @@ export function createTimeoutSignal(
 ): { readonly signal: AbortSignal; readonly release: () => void } {
   const controller = new AbortController();
   const signal = AbortSignal.any([controller.signal, other]);
-  // Every connection adds an abort listener. There are many, but each is removed when its connection ends.
+  // Remove the signal's listener limit. Every connection adds an abort listener, and removes it when it ends.
   setMaxListeners(0, signal);
   const timer = setTimeout(() => controller.abort(), limit.milliseconds);
   return {

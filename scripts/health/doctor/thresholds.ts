@@ -15,9 +15,9 @@ export const MAX_NODE_CLOCK_SKEW = Duration.ms(500);
 export const MAX_SERVER_CLOCK_SKEW = Duration.seconds(30);
 
 /**
- * Maximum 99th percentile latency of synchronous 4 KiB writes. Raft responds only after a write is on disk, and etcd's
- * guidance for the same design is below 10 ms. A slower disk causes leader elections, each of which costs the worker
- * failover_heartbeat_ttl.
+ * Maximum 99th percentile latency of synchronous 4 KiB writes. Raft responds only after a write is on disk, and etcd,
+ * which also uses Raft, recommends less than 10 ms. A slower disk causes Nomad leader elections, each of which can
+ * delay the worker's failover by failover_heartbeat_ttl.
  */
 export const MAX_SYNC_LATENCY_P99 = Duration.ms(10);
 /**
@@ -41,9 +41,8 @@ export const MIN_IMAGE_DISK_SPACE = Size.gibibytes(20);
 export const MIN_VOLUME_DISK_SPACE = Size.gibibytes(20);
 /**
  * Free space for backups: the first base backup of the data volumes, and weeks of changes. restic compresses, and each
- * base backup adds only its changed pages.
- * Twice `maxSlotWal` is added to this: a receiver that catches up writes that much to the stream's folder, and a backup
- * run stores it again.
+ * base backup adds only its changed pages. Twice `maxSlotWal` is added to this, because the WAL receiver writes up to
+ * `maxSlotWal` to disk when it catches up, and a backup run stores that WAL again.
  */
 export const MIN_BACKUP_DISK_SPACE = Size.gibibytes(32);
 /** Minimum fraction of free inodes. Without free inodes, writes fail as if the disk were full. */

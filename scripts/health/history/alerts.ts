@@ -34,7 +34,7 @@ export async function readAlertHistory(connection: Connection, since: number, no
 async function readPrometheusAlerts({ env, urls }: Connection, since: number, now: number): Promise<HistoryEvent[]> {
   if (!env.metrics) return [];
   const { port } = env.metrics;
-  // Prometheus runs on either app node.
+  // Try every app node, because Prometheus may run on either.
   const candidates = urls(
     "its metrics",
     env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port })),

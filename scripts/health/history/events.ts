@@ -86,7 +86,8 @@ function allocationRunIntervals({ tasks, status, changedAt }: PastAllocation, no
     if (startedAt === undefined) return [];
     const steps = events.filter(({ what }) => /^(Started|Terminated|Killed)$/.test(what));
     const spans: Span[] = [];
-    // Nomad keeps only ten events per task. For the time before them, only the task's start time is known.
+    // If the task's first "Started" event is missing, begin at the task's start time: Nomad keeps only ten events per
+    // task.
     let from: number | undefined = steps[0]?.what === "Started" ? undefined : startedAt;
     for (const { at, what } of steps) {
       if (what === "Started") from ??= at;

@@ -61,7 +61,8 @@ export function assessContinuousBackup(
   const { maxLag, lateAfter, s3 } = env.dataPlane.backup;
   const [reportedAt, until, from] = [stream.reportedAt, stream.until, runs.recoverableFrom].map(parseTime);
   const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
-  // If the report is fresh, measure the lag at the time it was written, because the WAL stream has advanced since then.
+  // If the backup stream's report is fresh, measure the lag as of the report's time instead of now, because the stream
+  // has advanced since then.
   const markAge = (isFresh ? reportedAt : +now) - until;
   const lags = [stream.base ? markAge : NaN, +now - parseTime(runs.recoveryPoint)].filter(Number.isFinite);
   const age = +now - (stream.stream ? streamStartTime(stream.stream) : (deployedAt?.getTime() ?? NaN));

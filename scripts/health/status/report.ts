@@ -164,7 +164,7 @@ function suggestJobFix(
     id === JOBS.backupStream
       ? allocations.length === 0 && expected.nodes.every(takesWork)
       : !allocations.some(({ node }) => node === name);
-  // Nomad eventually garbage-collects a failed allocation, which leaves none on the node.
+  // Also count a node without any allocation of a system job, because Nomad eventually garbage-collects a failed one.
   const lacks = ({ name }: NomadNode): boolean => dead.includes(name) || (kind === "system" && isMissingOn(name));
   return "value" in nomad && nomad.value.nodes.some((node) => takesWork(node.name) && lacks(node))
     ? help.evaluation(id)

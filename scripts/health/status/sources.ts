@@ -9,7 +9,10 @@ import { findWorkersWithoutLease } from "../../systems/legacy/connect";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import type { PlatformStatusClients } from "./observation";
 
-/** Request timeouts. A healthy service on a tailnet responds sooner, and the operator waits for the slowest one. */
+/**
+ * Timeouts for the requests of `gvfx status`. They are short, because the command waits for the slowest service, and a
+ * healthy one on a tailnet responds sooner.
+ */
 const REQUEST_TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
 
 export function createPlatformStatusClients(connection: Connection): PlatformStatusClients {
@@ -24,7 +27,7 @@ export function createPlatformStatusClients(connection: Connection): PlatformSta
       const { addresses, token, transport } = connection.consul("anybody");
       return addresses.map((address) => new ConsulClient(address, { ...transport, ...REQUEST_TIMEOUTS }, token));
     },
-    // Vault's health needs no token.
+    // Create the Vault client without a token, because its health endpoint needs none.
     vault:
       vault &&
       (() => {

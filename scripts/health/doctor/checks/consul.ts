@@ -35,7 +35,8 @@ export function consulChecks(env: Environment): Check[] {
         return inconclusive(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX);
       if (id !== "answers") return checkService(describeConsulService(context), () => run(context), "consul.answers");
       const outcome = await checkService(describeConsulService(context), () => run(context));
-      // By default an agent listens on loopback only.
+      // On failure, suggest fixing the nodes' Consul agents first, because by default an agent listens on loopback
+      // only.
       return outcome.verdict === "fail" && onNodes
         ? { ...outcome, mend: `Apply the settings of the nodes' Consul agents first. Otherwise: ${outcome.mend}` }
         : outcome;
@@ -75,8 +76,8 @@ export function consulChecks(env: Environment): Check[] {
 }
 
 /**
- * Checks that the auth method's name is free or belongs to the platform. `nomad setup consul` creates one of the same
- * name.
+ * Checks that the name of the platform's Consul auth method is not taken by someone else's, such as the one that `nomad
+ * setup consul` creates.
  */
 async function checkAuthMethod({ consul, env }: DoctorContext): Promise<Outcome> {
   const name = consulAuthMethod(env.nomad.namespace);

@@ -9,11 +9,11 @@ export interface ExpectedDevice {
   readonly id: string;
   readonly title: string;
   readonly addresses: readonly string[];
-  /** The full tailnet name that the device must have. Set only for a single device. */
+  /** The full tailnet name that the device must have. Unset if this entry describes a group of devices. */
   readonly name?: string;
   /** The tags by which the policy's grants refer to the device. */
   readonly tags: readonly string[];
-  /** Whether foundation adds the tags and disables key expiry. */
+  /** Whether the foundation stack tags the device and disables its Tailscale key expiry. */
   readonly managed: boolean;
   /** Whether the device keeps its user's identity instead of being tagged. */
   readonly personal?: boolean;

@@ -57,7 +57,7 @@ async function checkImage(context: DoctorContext, role: ImageRole, image: string
       ? pass(pinned ? `${image}, ${wanted}` : `${name}, ${wanted}; the deploy pins it`)
       : fail(`${name} is built for ${[...platforms.keys()].join(", ")}, and the nodes are ${wanted}`, fix);
   } catch (error) {
-    // Docker Hub answers 401 for a repository that does not exist.
+    // Treat 401 and 403 as denied access. Docker Hub also responds with 401 for a repository that does not exist.
     if (error instanceof UnexpectedResponse && [401, 403].includes(error.status)) return denied;
     throw error;
   }

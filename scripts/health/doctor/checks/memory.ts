@@ -27,8 +27,8 @@ export function memoryCheck(env: Environment): Check {
 }
 
 /**
- * Checks the memory limits and node sizes. A shortage is only a warning, because the need depends on the models and the
- * amount of training history.
+ * Checks the app's memory limits and the nodes' total memory against the app's estimated need. A shortage is only a
+ * warning, because the need depends on the RL models and the amount of training history.
  */
 export function memoryOutcome(env: Environment, totalsMib: readonly number[]): Outcome {
   const { limits, smallNodes } = planMemory(env, totalsMib);

@@ -27,7 +27,10 @@ export function consulSettingsOutcome(env: Environment, node: Node, agent: Consu
   );
 }
 
-/** Returns a failure if the agent has a problem that no added setting can fix. */
+/**
+ * Returns a failure if the node's Consul agent has a problem that adding settings cannot fix, such as running in dev
+ * mode.
+ */
 function checkUnfixableProblems(
   { consul }: Environment,
   { name }: Node,

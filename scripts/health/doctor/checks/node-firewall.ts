@@ -56,7 +56,8 @@ function neededPackets(env: Environment, node: ProbedNode, tailnet: string): Pac
   const published = isApp
     ? [...uses.filter((use) => use.published), ...Object.values(NOMAD_DYNAMIC_PORTS).map(tcp)]
     : [];
-  // A container's connection to its own node is not forwarded: docker-proxy receives it through the input hook.
+  // Test a container's connections to its own node against netfilter's input hook, not the forward hook, because
+  // docker-proxy receives them locally.
   const local = isApp
     ? [...agents.filter(({ port }) => port === CLUSTER_PORTS.dns || port === CLUSTER_PORTS.consulHttp), ...published]
     : [];

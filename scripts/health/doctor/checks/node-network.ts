@@ -110,7 +110,7 @@ export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, as
   if (!recursors)
     return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
   const wrong = [...recursors].flatMap(([address, bytes]) => {
-    // A valid response has the query id "gv" and the QR bit set.
+    // A valid DNS response repeats the probe's query id (the bytes "gv"), and has the QR (response) bit set.
     if (bytes.length < 8 || bytes[0] !== 0x67 || bytes[1] !== 0x76 || (bytes[2] & 0x80) === 0)
       return [`${address} does not respond`];
     const code = bytes[3] & 0x0f;

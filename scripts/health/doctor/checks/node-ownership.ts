@@ -1,4 +1,7 @@
-/** Checks that foundation may install its agents on a node. The deploy applies the same rule. */
+/**
+ * Checks that a node has no Nomad or Consul agent from another installer, which would make a foundation deploy refuse
+ * to install its own.
+ */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";

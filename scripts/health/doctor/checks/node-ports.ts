@@ -21,7 +21,10 @@ interface RequiredPort {
 
 const NOMAD_PROGRAMS = ["nomad"];
 const CONSUL_PROGRAMS = ["consul"];
-/** The program that listens on published ports. Where Nomad runs, those ports are attributed to its jobs. */
+/**
+ * The program that listens on the ports that Docker publishes. On a node that runs Nomad, its ports are assumed to
+ * belong to Nomad jobs.
+ */
 const DOCKER_PROXY_PROGRAMS = ["docker-proxy"];
 
 export function requiredPorts(env: Environment, node: ProbedNode): RequiredPort[] {

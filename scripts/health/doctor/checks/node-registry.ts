@@ -1,6 +1,6 @@
 /**
- * Checks that Nomad's Docker driver on a node can log in to the registry. The driver reads a config file differently
- * from Docker (drivers/docker/utils.go).
+ * Checks that Nomad's Docker driver on a node can log in to the registry. The check follows the driver's rules for
+ * reading a Docker config file, which differ from Docker's own (Nomad's drivers/docker/utils.go).
  */
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
@@ -46,7 +46,8 @@ export function registryCredentialsOutcome(
   if (entry?.identitytoken)
     return fail(`cannot pull: ${path} has an identity token for ${host}, and Nomad sends only a password`, fix);
   if (entry?.auth || entry?.password) return pass(`${path}, for ${host}`);
-  // The driver uses even an empty entry, and then does not call a credential helper.
+  // An `auths` entry without a password fails the check: Nomad's Docker driver uses it anyway, instead of calling a
+  // credential helper.
   if (entry)
     return fail(`cannot pull: ${path} has no password for ${host}; docker login left it in a credential helper`, fix);
   const helper = credHelpers?.[key] || credsStore;

@@ -128,7 +128,7 @@ export function dockerOutcome(
   if (compareVersions(docker.version, MIN_DOCKER_VERSION) < 0)
     return fail(`Docker ${docker.version} is older than ${MIN_DOCKER_VERSION}`, INSTALL_DOCKER);
   const { host } = images.registry;
-  // Docker allows plain HTTP to a loopback registry by default.
+  // A loopback registry need not be listed in `insecure-registries`, because Docker allows plain HTTP to it by default.
   if (
     plainHttp &&
     !/^(127\.|localhost)/.test(host) &&

@@ -75,7 +75,7 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
         ]
       : []),
     check("policy", "policy with the platform's rules in it", (tailscale) => checkPolicy(env, tailscale)),
-    // headscale has split DNS in its own configuration.
+    // Skip the split DNS check for headscale, which sets split DNS in its own configuration.
     ...(controlServer
       ? []
       : [

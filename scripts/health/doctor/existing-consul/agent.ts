@@ -39,14 +39,14 @@ export type AgentConfig = z.output<typeof configSchema>;
 export type TokenRole = "agent" | "dns";
 
 export interface AgentProcess {
-  /** The last `-config-dir`, whose files override the others. */
+  /** The Consul agent's last `-config-dir` argument. Files in that folder override those in earlier ones. */
   readonly configDir: string | undefined;
   readonly configFiles: readonly string[];
   /** Names of the command-line flags, which override every file. */
   readonly flags: readonly string[];
   readonly executable: string;
   readonly unit: string | undefined;
-  /** Whether the unit's ExecStop runs `consul leave`. */
+  /** Whether ExecStop in the agent's systemd unit runs `consul leave`. */
   readonly leavesOnStop: boolean;
   readonly mayBindDnsPort: boolean;
   /** Whether CAP_NET_BIND_SERVICE is in the process's bounding set. */
@@ -57,7 +57,9 @@ export interface InspectedConsulAgent {
   readonly state: "readable";
   readonly config: AgentConfig;
   readonly process: AgentProcess;
-  /** Roles whose token has the required permissions and survives a restart. */
+  /**
+   * The Consul agent's token roles ("agent", "dns") whose token has the required permissions and survives a restart.
+   */
   readonly storedTokens: readonly TokenRole[];
   /** Header bytes of the DNS response to a query for the `consul` service, by `host:port`. */
   readonly dnsAnswers: ReadonlyMap<string, readonly number[]>;

@@ -39,8 +39,8 @@ export function buildSettingsFixCommands(
   );
   const notes = [
     "node_name" in settings && `To keep the name ${config.NodeName}, rename the node in the environment file instead.`,
-    // When a renamed Consul server's old name expires, its peers also drop the address that the new name uses, so they
-    // need a restart.
+    // After a Consul server is renamed, the other servers need a restart: when the old name expires, they drop its
+    // address, although the renamed server still uses it.
     "node_name" in settings &&
       config.ServerMode &&
       "After renaming a server, wait until consul members no longer lists the old name, then restart the others in turn.",
@@ -102,7 +102,7 @@ export function buildTokenSetupCommands(name: string, roles: readonly TokenRole[
     `export CONSUL_HTTP_ADDR=${LOCAL_API}`,
     ...roles.flatMap((role) => [
       `secret=$(consul acl token create -description '${role} token of ${name}' ${policies[role]} | awk '/^SecretID:/ { print $2 }')`,
-      // An empty secret would clear the agent's token.
+      // `:?` aborts the command if the secret is empty, which would otherwise clear the agent's token.
       `consul acl set-agent-token ${role} "\${secret:?}"`,
     ]),
   ];

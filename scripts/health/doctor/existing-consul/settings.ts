@@ -58,8 +58,8 @@ export function missingSettings(
     ],
   ];
   const http = listenAddresses(config.HTTPAddrs, hosts, true);
-  // Keep a wildcard DNS address only if it already serves port 53 with recursors. Otherwise the new settings would make
-  // it collide with systemd-resolved, or turn it into an open resolver.
+  // Keep the Consul agent's wildcard DNS listen address only if it already serves port 53 with recursors. Otherwise,
+  // moving it to port 53 would collide with systemd-resolved, and adding recursors would create an open resolver.
   const dnsStays = config.DNSPort === CLUSTER_PORTS.dns && config.DNSRecursors.length > 0;
   const dns = listenAddresses(config.DNSAddrs, hosts, dnsStays);
   return {

@@ -76,7 +76,8 @@ function parseMatch(option: string, value: string): PacketMatcher {
         values.map((range) => range.split(":").map(Number)).some(([from, to = from]) => from <= port && port <= to);
     case "--sport":
     case "--sports":
-      // Clients use ephemeral source ports, so a rule for lower ports never matches, and any other rule may match.
+      // Clients use ephemeral source ports (32768 and above), so a source port condition on lower ports never matches.
+      // For higher ports the result is unknown.
       return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNKNOWN_MATCH;
     case "--state":
     case "--ctstate":

@@ -27,7 +27,7 @@ export type FileFacts =
 
 export interface DiskFacts {
   readonly path: string;
-  /** The path itself, or its nearest existing ancestor. */
+  /** The path that was measured: the requested one, or its nearest existing ancestor if it does not exist. */
   readonly existing: string;
   /** Identifies the filesystem, as "<device> on <mount point>". */
   readonly filesystem: string;

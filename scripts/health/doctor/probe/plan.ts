@@ -98,7 +98,7 @@ function requirePinnedHostKey({ name, ssh }: AppNode): string {
   return ssh.hostKey;
 }
 
-/** Returns an app node's volumes folder, which holds the data on one node and the backups on the other. */
+/** Returns an app node's folder for host volumes: the databases on the data node, or the backups on the backup node. */
 export function volumesRoot(env: Environment, node: ProbedNode): string | undefined {
   return node.role === "app" ? env.nodes.find(({ name }) => name === node.name)?.volumesRoot : undefined;
 }
@@ -109,8 +109,8 @@ export function consulUsesTls(env: Environment): boolean {
 }
 
 /**
- * Whether the node needs Consul's gossip key and CA: for the agent that foundation installs, or to pass them to a new
- * witness.
+ * Returns whether the node needs Consul's gossip key and CA files, either for the Consul agent that foundation installs
+ * or as the source from which a new witness gets them.
  */
 export function needsConsulFiles(env: Environment, node: ProbedNode): boolean {
   const onlySource = env.vultr.enabled && env.nodes.every(({ name }) => hasExistingConsul(env, name));
@@ -197,7 +197,7 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
     docker: isApp,
     endpoints: requiredEndpoints(env, node).map(({ endpoint }) => endpoint),
     recursors: env.consul.recursors.map((host) => ({ host, port: CLUSTER_PORTS.dns })),
-    // Traffic through an exit node uses the tailscale0 interface.
+    // If egress uses a Tailscale exit node, query the public address through the tailscale0 interface.
     ...(isApp && env.egress
       ? { publicAddress: { askedAt: env.egress.askedAt, ...(env.egress.exitNodes ? { by: "tailscale0" } : {}) } }
       : {}),
