@@ -69,7 +69,10 @@ export function listImagesBuiltFromCheckout({
   return only;
 }
 
-/** Returns the local image to push for each role. Images built from a checkout replace the lab's defaults. */
+/**
+ * Returns the local image to push for each `ImageRole`, such as the backend. Images built from a checkout of the app
+ * replace the lab's defaults.
+ */
 export function sourceImagesByRole(lab: Lab, source: AppSource | undefined): Readonly<Record<ImageRole, string>> {
   if (!source) return lab.sources;
   const built = Object.entries(CHECKOUT_IMAGE_BY_ROLE).filter(([, name]) =>

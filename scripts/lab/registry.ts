@@ -62,7 +62,7 @@ export class LabRegistry {
   private readonly lockFile: string;
 
   /**
-   * @param sources the local image to push for each role
+   * @param sources the local image to push for each `ImageRole`, such as the backend
    * @param engine the operator's Docker daemon
    */
   constructor(
@@ -154,7 +154,8 @@ export class LabRegistry {
       entries.push([role, image]);
       for (const pull of pulls) {
         pull.done = pull.done.then(() => pull.engine.pull(imageReference(this.env.images[role], image), onLine));
-        // Avoid an unhandled rejection. The error is thrown below, or by the next transfer.
+        // Avoid an unhandled rejection. A failed pull still throws when it is awaited, at the end of this or a later
+        // `transfer` call.
         pull.done.catch(() => undefined);
         if (awaited.includes(role)) needed.push(pull.done);
       }

@@ -37,7 +37,7 @@ export function generateLabSecrets(
       (secret.required || SECRETS_REQUIRED_BY_DOUBLES.has(secret.field) || Object.hasOwn(known, secret.field)),
   );
   for (const secret of SECRETS) if (secret.readers.length > 0) paths.set(secret.path, paths.get(secret.path) ?? {});
-  // Compute derived secrets last, because they depend on the others.
+  // Generate secrets whose origin is "derived" last, because they are computed from the other secrets' values.
   for (const secret of [...wanted].sort((a, b) => Number(a.origin === "derived") - Number(b.origin === "derived"))) {
     values[secret.field] = known[secret.field] ?? createLabSecretValue(secret, env, values);
     paths.get(secret.path)![secret.field] = values[secret.field];

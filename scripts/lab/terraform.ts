@@ -12,9 +12,8 @@ export const LAB_STACKS = ["lab", ...STACK_IDS] as const;
 const LOG_FOLDER = ".gvfx/lab/logs";
 
 /**
- * Synthesizes the five stacks with the lock file's current image digests.
- * @param environment value for GVFX_ENV.
- * @default the lab environment that this process loaded
+ * Synthesizes the lab stack and the four platform stacks, with the lock file's current image digests.
+ * @param environment value for GVFX_ENV. Defaults to the lab environment that this process loaded
  */
 export async function synthesizeLab(environment = environmentSelector("lab")): Promise<void> {
   await run(process.execPath, ["scripts/synth.cjs"], {

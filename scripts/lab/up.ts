@@ -1,6 +1,6 @@
 /**
- * `gvfx lab up`: builds the images and deploys the five stacks. Every step is idempotent, so a repeated or interrupted
- * run does only the remaining work.
+ * `gvfx lab up`: builds the images, and deploys the lab stack and the four platform stacks. Every step is idempotent,
+ * so a repeated or interrupted run does only the remaining work.
  */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { environmentSelector } from "../../environments/load";

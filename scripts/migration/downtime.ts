@@ -1,9 +1,15 @@
-/** Lets the undo of a data move declare downtime on a rollback's claim. */
+/**
+ * Lets the undo of a data move announce planned worker downtime through the claim (a lock in Consul) of the rollback
+ * that runs it.
+ */
 import type { HeldClaim } from "../procedure/claims";
 
 export type DowntimeClaim = Pick<HeldClaim, "beginDowntime" | "endDowntime">;
 
-/** Wraps a claim for a nested procedure, which can declare downtime on the outer claim but cannot release it. */
+/**
+ * Wraps a procedure's claim (its lock in Consul) for a nested procedure, which can announce planned worker downtime
+ * through it but cannot release it.
+ */
 export function borrowClaim(outer: DowntimeClaim | undefined): HeldClaim {
   const endDowntime = async () => outer?.endDowntime();
   return {

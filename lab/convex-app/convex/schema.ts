@@ -1,4 +1,4 @@
-/** Minimal Convex schema, which the data move deploys in the lab. Rows may have any shape. */
+/** Minimal Convex schema that `gvfx data move` deploys in the lab. Rows may have any shape. */
 import * as server from "convex/server";
 import { v } from "convex/values";
 

@@ -4,5 +4,5 @@ export const storeTextFile = placeholderAction;
 export const storeBinaryFile = placeholderAction;
 export const getFileUrl = placeholderQuery;
 export const deleteFile = placeholderMutation;
-// Returns a URL for uploading a file. Only the double has this function; the app does not.
+// Returns a URL for uploading a file. Only the Convex test double has this function; the real app does not.
 export const generateUploadUrl = placeholderMutation;

@@ -12,8 +12,8 @@ export type BackendFault = (typeof BACKEND_FAULTS)[number];
 
 export const CRASH_AFTER_MS = 1_000;
 /**
- * Delay before the `half` fault begins. It exceeds the 10 s for which a deploy watches a new allocation, so the
- * allocation passes that check.
+ * Delay before the `half` fault starts failing every second request. It exceeds the 10 s for which a new allocation
+ * must stay healthy during a deploy, so the faulty version passes that check.
  */
 export const INTERMITTENT_FAULT_DELAY_MS = 20_000;
 

@@ -11,8 +11,8 @@ import { updateRows, equalsFilter, type Row, type BackendStore } from "./store";
  */
 const LOCK_FEED = "__bingx_cycle_lock__";
 /**
- * `source_id` of the ingestion runs that the API starts. The worker double always has a run open, so sharing its id
- * would block the API's runs forever.
+ * `source_id` of the ingestion runs that the API starts. It differs from the worker double's id, because a run cannot
+ * start while another with the same id is open, and the worker double always has one open.
  */
 export const MANUAL_INGESTION_SOURCE_ID = "manual";
 /** Caps a backfill at 25,000 candles per pair and interval, which is more than a lab needs. */

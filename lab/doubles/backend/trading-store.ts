@@ -8,8 +8,8 @@ const WRITE_TIME_COLUMN = "timestamptz NOT NULL DEFAULT now()";
 const COMMON_COLUMNS = { id: "text PRIMARY KEY", created_at: WRITE_TIME_COLUMN, updated_at: WRITE_TIME_COLUMN };
 
 /**
- * Column types by table. All of the app's columns are needed, because a data move rehearsal runs the real API on these
- * tables.
+ * Column types by table. All of the app's columns are needed, because a rehearsal of `gvfx data move` runs the real
+ * app's API on these tables.
  */
 const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   agent_configurations: {

@@ -1,7 +1,7 @@
 /**
  * Double of the parts of Tailscale's API that this project uses through the Terraform provider: the policy file
  * (rejected if one of its ACL tests fails, as by the real API), devices, keys and split DNS. It also simulates a
- * machine joining with an auth key. It returns only the data that it was given.
+ * machine joining with an auth key. It has no built-in sample data.
  */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";

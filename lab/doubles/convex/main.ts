@@ -141,7 +141,8 @@ async function main(): Promise<void> {
       },
     });
 
-  // The idle timeout (seconds) exceeds every request except an import, which responds as it progresses.
+  // The idle timeout (in seconds) is longer than any request takes, except an import, which keeps its connection active
+  // by responding as it progresses.
   const common = { hostname: "0.0.0.0", idleTimeout: 255, maxRequestBodySize: MAX_BODY_BYTES };
   const api = Bun.serve<{ session?: SyncSession; timer?: ReturnType<typeof setInterval> }, never>({
     ...common,

@@ -9,7 +9,10 @@ interface RecordedRequest {
   readonly at: string;
   readonly method: string;
   readonly source: string;
-  /** The query parameter `of`, which distinguishes the backup's heartbeat (`?of=backup`) from the guardian's. */
+  /**
+   * The query parameter `of`, which names a heartbeat's sender: `?of=backup` distinguishes the backup job from the
+   * guardian.
+   */
   readonly of?: string;
   /** Whether the request had an Authorization header. The token is never stored. */
   readonly authorized: boolean;

@@ -2,7 +2,7 @@
 
 /** Maximum number of distinct paths. Further paths count as "other", so that a path scan cannot exhaust memory. */
 const MAX_PATHS = 1_000;
-/** Maximum number of ids to keep: an hour at 50 ids per second. */
+/** Maximum number of request ids to keep: an hour at 50 ids per second. */
 const MAX_IDS = 200_000;
 
 export class RequestCounts {
@@ -25,13 +25,13 @@ export class RequestCounts {
 
 interface IdOccurrences {
   count: number;
-  /** Number of reports by reporter, such as an API instance. */
+  /** Number of times that each client, such as an API instance, reported this request id. */
   readonly reporters: Map<string, number>;
   readonly firstAt: string;
 }
 
 export interface RequestIdReport {
-  /** Total number of reports, including duplicates. */
+  /** Total number of request ids reported, including duplicates. */
   readonly received: number;
   /** Number of distinct ids still in memory. */
   readonly ids: number;

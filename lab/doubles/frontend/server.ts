@@ -14,7 +14,7 @@ const settings = (() => {
 const server = Bun.serve({
   port: Number(process.env.PORT ?? "3000"),
   hostname: "0.0.0.0",
-  // The proxy has its own 45 s timeout; Bun would close an idle request after 10 s.
+  // Disable Bun's 10 s idle timeout, which would close a slow request before the proxy's own 45 s timeout.
   idleTimeout: 0,
   fetch: (request) => handleRequest(request, settings),
 });

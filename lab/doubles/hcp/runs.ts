@@ -344,7 +344,10 @@ async function waitUntil(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((done) => setTimeout(done, 100));
 }
 
-/** Runs a program with the credentials of the workspace, not with the client's. */
+/**
+ * Runs a program in a run's folder. Its environment holds the workspace's variables, and none of the API client's
+ * credentials.
+ */
 function runProgram(
   { folder, workspace }: Run,
   name: string,

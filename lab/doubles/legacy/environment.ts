@@ -38,8 +38,8 @@ const BACKEND_DEFAULTS: EnvValues = {
   DISABLE_TEST_DATA_IN_DB: "true",
   TIMESCALE_URL: "postgres://legacy@127.0.0.1:5433/legacy",
   ...Object.fromEntries(Object.values(STORE_SWITCHES).map((key) => [key, "true"])),
-  // Same interval as in the lab's tuning: the guardian detects a second worker only if the legacy and Nomad workers use
-  // the same interval.
+  // Must equal the Nomad worker's interval in the lab: the guardian detects a second worker only if both run the data
+  // source monitor at the same interval.
   DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",
   BINGX_WS_ENABLED: "true",
   // Set explicitly, because the app defaults to the real exchange.

@@ -134,7 +134,7 @@ export const POST_HANDLERS: HandlersByPath = {
 
 async function loadArtifact(body: RlRequestBodyByPath["/inference"]): Promise<Buffer> {
   if (body.artifact_base64) return Buffer.from(body.artifact_base64, "base64");
-  // The app uses the same download timeout.
+  // The 20 s download timeout matches the real RL service's.
   const answer = await fetch(String(body.artifact_download_url), { signal: AbortSignal.timeout(20_000) });
   if (!answer.ok) throw new Error(`HTTP Error ${answer.status}`);
   return Buffer.from(await answer.arrayBuffer());

@@ -20,7 +20,7 @@ const service: RlService = {
 const server = Bun.serve({
   port: settings.port,
   hostname: settings.host,
-  // A training request is idle for up to 20 minutes; Bun would close it after 10 s.
+  // Disable Bun's 10 s idle timeout: a training request is idle for up to 20 minutes.
   idleTimeout: 0,
   // A long training sends many features. uvicorn has no body size limit, while Bun's default is 128 MiB.
   maxRequestBodySize: 1024 * 1024 * 1024,

@@ -24,8 +24,9 @@ import { diffSnapshots } from "../../data/snapshot/diff";
 import { validateSnapshot } from "../../data/snapshot/validate";
 import { request } from "../../systems/http";
 
-/** Performance targets: validation throughput on two cores, and peak memory of the platform's own process. */
+/** Minimum acceptable throughput of snapshot validation on two cores. */
 const MIN_MB_PER_SECOND = 150;
+/** Maximum acceptable peak memory of the platform's own process during a benchmark operation. */
 const MAX_MEMORY_MB = 300;
 const MB = 1e6;
 

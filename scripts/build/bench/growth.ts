@@ -26,8 +26,8 @@ function measureSynthesisMs(factor: number): number {
     for (let copy = 0; copy < factor; copy++) {
       for (const build of Object.values(JOB_BUILDERS)) {
         const job = build(environment, images);
-        // Duplicated jobs keep their job id, from which the guardrails derive the variables that a job may read. Only
-        // the Terraform name differs.
+        // Give each duplicate a new Terraform name but the original job id, because the guardrails look up by job id
+        // which variables a job may read.
         new NomadJob(stack, `${job.id}-${copy}`, { job, preventDestroy: true }).resource.overrideLogicalId(
           `${job.id}-${copy}`,
         );

@@ -18,7 +18,10 @@ import { WORKER_PAGE, renderWorkerPage } from "./worker";
 import { renderIncidentRunbooks, type Page } from "../runbooks/pages";
 import type { Environment } from "../../../environments/schema";
 
-/** Generates docs pages for a higher layer of scripts/. It is injected because build/ may not import that layer. */
+/**
+ * A function that generates additional docs pages. It is injected, because the import rules forbid scripts/build/ to
+ * import the folders that define those pages.
+ */
 export type DocsPageGenerator = (env: Environment) => Page[];
 
 const productionExample = () => parseEnvironment("production", production);

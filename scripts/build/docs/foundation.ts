@@ -9,7 +9,7 @@ export interface StackJson {
 
 interface ComponentRow {
   readonly component: string;
-  /** Prefixes of the Terraform addresses that belong to this row, including any `data.`. */
+  /** Prefixes of the component's Terraform addresses, including any `data.`. */
   readonly addresses: readonly string[];
 }
 

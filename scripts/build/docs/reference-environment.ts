@@ -80,8 +80,9 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
     const { schema, path, comment, fallback, optional } = field;
     const complete = schema.safeParse(fallback).success;
     const row = buildFieldRow({ ...field, fallback: complete && !optional ? fallback : undefined }, "object");
-    // Sibling objects with the same fields differ only in their defaults, so one table row can describe a sibling whose
-    // defaults are complete.
+    // Detect repeated objects, so that their fields are listed only once. An object with a complete default is compared
+    // with its siblings by field names, because they can differ only in their defaults. Any other object is compared by
+    // schema identity.
     const key = complete
       ? `${parentPath(path)} ${buildFieldNamesKey(Object.keys(zodDefinition(schema).shape!))}`
       : schema;

@@ -17,7 +17,7 @@ export const WORKER_PAGE = "docs/design/worker.md";
 export const DRILL_REPORT_PATH = "docs/drill.json";
 
 const marginSchema = z.object({
-  /** The longest duration among the samples. */
+  /** The longest duration that the drill measured for this interval, in milliseconds. */
   measuredMs: z.number().nonnegative(),
   /** The upper limit for the measured duration: a number of milliseconds, or a text that describes the limit. */
   of: z.union([z.number().nonnegative(), z.string()]),

@@ -14,8 +14,8 @@ import type { Runbook } from "./runbook";
 import { inlineCode } from "./shell";
 
 /**
- * Lists the service jobs that restoring a backup does not redeploy. They keep the deployment that Nomad started on the
- * replacement machines.
+ * Lists the service jobs that restoring a backup does not redeploy: all but the data, app and system jobs. They keep
+ * the deployment that Nomad started on the replacement machines.
  */
 function listUnrestoredJobs(env: Environment): string[] {
   const excluded = [...DATA_JOBS, ...APP_JOBS, ...SYSTEM_JOBS];

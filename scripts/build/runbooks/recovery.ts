@@ -8,8 +8,8 @@ export const RECOVERY_KIT_NOTE =
   "KIT is the newest [recovery kit](../guides/recovery-kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
 
 /**
- * Returns the instruction to export the first-deploy credentials, because the stored tokens may have been lost with the
- * cluster.
+ * Returns the runbook instruction to export the same credentials as for a first deploy, because the stored tokens may
+ * have been lost with the cluster.
  */
 export function firstDeployCredentialsInstruction(gvfx: string): string {
   return (

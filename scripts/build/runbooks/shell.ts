@@ -8,7 +8,9 @@ export const inlineCode = (command: string): string => `\`${command}\``;
 export const terraformCommandForStack = (env: Environment, stack: string): string =>
   `terraform -chdir=${outputFolder(env.name)}/stacks/${stack}`;
 
-/** Returns the paragraphs that set the addresses and tokens in the operator's shell. */
+/**
+ * Returns the runbook paragraphs that tell the operator how to export the cluster's addresses and tokens in a shell.
+ */
 export function credentialSetupParagraphs(env: Environment, gvfx: string): [string, string] {
   return [
     "Set the addresses and tokens. `smoke`, `data` and `deploy foundation` " +

@@ -73,8 +73,8 @@ export interface FaultInjectionOptions {
 }
 
 /**
- * Packet delay of the `slow` action. It exceeds the latency of any tailnet that is not relayed through another
- * continent.
+ * Default packet delay of the `slow` fault. It is a worst case: only a tailnet that is relayed through another
+ * continent has more latency.
  */
 export const DEFAULT_PACKET_DELAY = Duration.ms(200);
 

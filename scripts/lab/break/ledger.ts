@@ -139,7 +139,7 @@ function tryAcquireLock(lock: string): boolean {
   try {
     if (Date.now() - statSync(lock).mtimeMs > STALE_LOCK_AGE.milliseconds) rmdirSync(lock);
   } catch {
-    // The process that held the ledger lock has released it in the meantime.
+    // Ignore the error: the lock's holder has just released it, so there is no stale lock to remove.
   }
   return false;
 }

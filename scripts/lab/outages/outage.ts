@@ -62,7 +62,7 @@ const MIN_HEALTHY_TIME = Duration.seconds(10);
  * minute by default), plus time for the rendered templates to take effect.
  */
 export const RECOVERY_TIMEOUT = Duration.minutes(3);
-/** Time allowed for a Nomad template retry to finish after it is due, equal to the time that a connection may take. */
+/** Time allowed for a Nomad template retry to finish after it is due. It covers connecting to the restored service. */
 const TEMPLATE_RETRY_DURATION = Duration.seconds(3);
 
 /**

@@ -42,9 +42,12 @@ export interface CutoverSession {
   readonly settings: CutoverSettings;
   dataMoveVerdict(): Promise<string>;
   claim(direction: CutoverDirection): Promise<HeldClaim>;
-  /** Describes other unfinished procedures, started on any machine, in one sentence each. */
+  /**
+   * Returns one sentence for each unfinished procedure other than the cutover, such as a data move or a restore,
+   * whichever machine started it.
+   */
   listOtherProcedures(): Promise<readonly string[]>;
-  /** Releases the claim of a finished cutover, in case its process was killed before releasing it. */
+  /** Releases a finished cutover's claim (its lock in Consul), in case its process was killed before releasing it. */
   endClaim(): Promise<void>;
   world(): CutoverWorld;
 }

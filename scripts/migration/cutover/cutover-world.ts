@@ -145,7 +145,8 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
     lease: {
       ...lease,
       async give(to, ...rest) {
-        // The preflight checks for foreign app jobs too, but a resumed run may skip it.
+        // Refuse if the app already runs in Nomad jobs that the platform does not manage. The preflight checks this
+        // too, but a resumed run may skip the preflight.
         if (to === "nomad") await requireNoForeignApp();
         return lease.give(to, ...rest);
       },
@@ -227,7 +228,8 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
             say,
             signal: stepSignal,
           });
-          // The data move's undo runs under the rollback's claim instead of taking another.
+          // The rollback already holds a claim (a lock in Consul), so the data move's undo reuses it instead of taking
+          // another.
           const hold = async () => borrowClaim(claim);
           return {
             world: { ...world, keys: { ...world.keys, hold } },
@@ -252,8 +254,8 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
 }
 
 /**
- * Lists each machine that can run a worker once: legacy may be hosted on an app node. In a lab, legacy shares only that
- * node's address, not its processes, so it is listed separately.
+ * Lists the machines that can run a worker: the app nodes and the legacy host. A legacy host that is itself an app node
+ * is not listed twice, except in a lab, where it shares that node's address but not its processes.
  */
 function workerMachines({ env, machine }: Connection): SshTarget[] {
   const nodes = env.nodes.map(({ name }) => machine(name));

@@ -87,8 +87,8 @@ function combineVerdicts(verdicts: readonly string[]): string {
 }
 
 /**
- * Converts the guardian's status to a gate outcome, in which "fail" means that a rollback is due. An inconclusive
- * rollback trigger blocks no step, because there is little to measure until traffic reaches Nomad.
+ * Converts the guardian's status to a gate outcome, in which "fail" means that a rollback is due. A rollback trigger
+ * without enough data for a verdict blocks no step, because there is little to measure until traffic reaches Nomad.
  */
 export function judgeRollbackTriggers(
   { failing, verdict, silentFor }: GuardianStatus,

@@ -9,7 +9,8 @@ import type { Step } from "./step";
 import { cutoverSteps } from "./steps/all";
 
 /**
- * The claim id that a cutover and its rollback share, so that a rollback can take over an unfinished cutover's claim.
+ * Id of the claim (a lock in Consul) that a cutover and its rollback share, so that a rollback can take over the lock
+ * of an unfinished cutover.
  */
 export const CUTOVER_CLAIM_ID = "cutover";
 
@@ -38,8 +39,8 @@ export function isCutoverHalfDone(
 }
 
 /**
- * Derives a claim from the ledger if a cutover is half done. Earlier releases recorded a cutover only in the ledger,
- * without a claim.
+ * Returns the claim (a lock in Consul) that a half-done cutover would hold, derived from its ledger. Earlier releases
+ * recorded a cutover only in the ledger, and took no claim.
  */
 export async function inferCutoverClaimFromLedger(
   connection: Connection,

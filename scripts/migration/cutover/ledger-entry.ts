@@ -48,7 +48,7 @@ const entryBodySchema = z.discriminatedUnion("kind", [
     mend: z.string().optional(),
     facts: factsSchema,
   }),
-  /** A rollback trigger failed, so `step` was not started. */
+  /** A rollback trigger detected a problem, so `step` was not started. */
   z.strictObject({ kind: z.literal("triggered"), step: z.string(), detail: z.string() }),
   /** An operator overrode the step's inconclusive verdict with `--accept`. */
   z.strictObject({ kind: z.literal("accepted"), step: z.string(), reason: z.string() }),

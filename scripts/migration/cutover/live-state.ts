@@ -7,7 +7,7 @@ import type { CutoverSettings } from "./settings";
 import type { CutoverWorld } from "./world";
 
 export interface WorkerAndTrafficState {
-  /** One phrase per running worker, naming its side and location. */
+  /** One description per running worker: whether it is legacy's or Nomad's, and where it runs. */
   readonly workers: readonly string[];
   /** Machines that could not be inspected for workers. */
   readonly uninspected: readonly string[];

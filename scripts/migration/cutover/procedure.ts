@@ -18,7 +18,8 @@ export interface CutoverRunOptions<World> {
   readonly plan: Plan;
   readonly ledger: Ledger;
   /**
-   * Takes the claim that blocks other commands from changing which side writes while the cutover is half done.
+   * Takes the cutover's claim: a lock in Consul that blocks conflicting commands while the cutover runs or is half
+   * done.
    * @throws UserError naming the conflicting procedure
    * @default the caller already holds a claim
    */
@@ -44,7 +45,7 @@ export type CutoverRunResult =
       readonly mend: string | undefined;
       /** Whether the operator may override this verdict with `--accept`. */ readonly acceptable: boolean;
     }
-  /** A rollback trigger failed, so `step` was not started. */
+  /** A rollback trigger detected a problem, so `step` was not started. */
   | { readonly outcome: "triggered"; readonly step: string; readonly detail: string }
   | { readonly outcome: "interrupted"; readonly step: string }
   /** The ledger's lock or the claim was lost, which stops the run like an interrupt. */

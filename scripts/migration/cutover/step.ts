@@ -17,8 +17,8 @@ export type StepKind = "check" | "change";
 export type StepOutcome = Outcome & { readonly facts?: StepFacts };
 
 /**
- * Marks a step's outcome as having changed nothing, so that the step does not count towards a half-done cutover, which
- * keeps its claim.
+ * Marks a step's outcome as having changed nothing. A cutover that stops after only such steps is not half done, so it
+ * releases its lock in Consul.
  */
 export const markOutcomeUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
 
@@ -45,9 +45,9 @@ export interface Step<World, Id extends string = string> extends StepRunbookText
 
 export interface StepContext<World> {
   readonly world: World;
-  /** The cutover's claim, for a step that declares planned downtime itself. */
+  /** The cutover's claim (its lock in Consul), on which a step can announce planned worker downtime to the guardian. */
   readonly claim?: DowntimeClaim;
-  /** Returns the facts that a step last recorded, or undefined if it has no result yet. */
+  /** Returns the values that a step last recorded in the ledger, or undefined if it has no result yet. */
   fact(step: string): StepFacts | undefined;
   /** Prints a progress line for the operator. */
   say(line: string): void;

@@ -7,7 +7,10 @@ import { extractTriggerVerdicts, type GuardianEntry } from "./guardian";
  * first rows and the guardian's next check.
  */
 export const FAILOVER_BUDGET = Duration.minutes(2);
-/** Outages within this window add up, so a crash loop of short outages also exceeds the failover budget. */
+/**
+ * Sliding window over which worker outages are summed and compared with `FAILOVER_BUDGET`, so that a crash loop of
+ * short outages also exceeds it.
+ */
 export const FAILOVER_BUDGET_WINDOW = Duration.hours(1);
 export const FAILOVER_BUDGET_TEXT = `${FAILOVER_BUDGET} in any ${FAILOVER_BUDGET_WINDOW}`;
 
@@ -21,7 +24,7 @@ export interface WatchProgress {
    * `FAILOVER_BUDGET`.
    */
   readonly healthyMs: number;
-  /** The last time the failover budget was exceeded. */
+  /** When and why worker downtime last exceeded `FAILOVER_BUDGET`, and whether trading has recovered since. */
   readonly breach:
     { readonly at: number; readonly recovered: boolean; readonly verdict: string; readonly reason: string } | undefined;
   /** The checks that currently do not pass, each as "<name>: <reason>". */

@@ -119,7 +119,8 @@ export interface CutoverWorld {
   readonly lease: WorkerLease;
   switches(): Promise<CutoverSwitches>;
   /**
-   * Sets the "traffic" or "sections" key in Consul, by check-and-set against the value just read.
+   * Sets one of the cutover's two switch keys in Consul, "traffic" or "sections", by check-and-set against the value
+   * just read.
    * @throws Error if another client changed it in between
    */
   setSwitch(name: "traffic" | "sections", to: string): Promise<void>;

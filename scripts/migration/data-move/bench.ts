@@ -45,7 +45,8 @@ async function fillConvex(size: Size): Promise<string> {
       bytes: size.bytes,
       fileShare: STORED_FILE_FRACTION,
     });
-    // Exit code 1: the running worker adds rows before the import is compared with its file.
+    // Accept exit code 1 (differences found): the running worker adds rows before the imported data is compared with
+    // the snapshot file.
     const report = await runGvfxData(["import", path, "--to", "legacy", "--replace-everything", "--json"], [0, 1]);
     if (!(JSON.parse(report) as { imported?: boolean }).imported) throw new Error("the data set was not imported");
     const rows = Object.values(documents).reduce((sum, count) => sum + count, 0);

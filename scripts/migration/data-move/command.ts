@@ -79,7 +79,8 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   });
 
   /**
-   * Runs `work` while holding the lock on the local folder of moves, so that a journal is selected only under the lock.
+   * Runs `work` while holding the lock on the local folder of data moves, so that no other process starts or resumes a
+   * move while `work` chooses which one to run.
    */
   const withMovesLocked = async (
     { env, connection, variables, progress, say, signal }: CommandContext,
@@ -119,8 +120,8 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       if (!json) logError(`Stopped: ${runOptions.signal.aborted ? "interrupted" : explainConvexError(error)}`);
       printStatus(error);
       if (runOptions.signal.aborted) return EXIT.interrupted;
-      // If another procedure's claim blocks the move, exit with code 2 (error), as earlier releases did, because no
-      // check has failed.
+      // If another procedure's lock in Consul blocks the move, exit with code 2 (error), as earlier releases did,
+      // because no check has failed.
       return error instanceof UserError && error.options.problems ? EXIT.failed : EXIT.error;
     }
     printStatus();

@@ -1,12 +1,15 @@
 /**
- * Computes the duration of the freeze, and builds the evidence record that a data move stores with its verdict in
- * Consul.
+ * Computes how long a data move halted trading, and builds the JSON report ("evidence record") that the move stores
+ * with its verdict in Consul.
  */
 import { z } from "zod";
 import { parseJson } from "../../command/json";
 import type { StepContext, StepTimestamps } from "./step";
 
-/** ISO 8601 timestamps of the freeze's milestones. Each is undefined until it is reached. */
+/**
+ * ISO 8601 times at which a data move halted and resumed trading and the legacy processes. Each is undefined until it
+ * is reached.
+ */
 export interface FreezeTimes {
   /** When trading was halted. */
   readonly halted: string | undefined;

@@ -55,7 +55,7 @@ export const MOVE_STEPS: readonly Step<keyof MoveFacts>[] = [
   closeIngestionRunsStep,
   recordEvidenceStep,
   switchDatabaseUrlsStep,
-  // From here on, an undo discards new writes.
+  // From here on, the legacy processes write to the platform's Convex, and an undo discards those writes.
   startWritersStep,
   verifyWritesStep,
   resumeTradingStep,

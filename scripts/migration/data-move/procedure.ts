@@ -62,8 +62,9 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     downtime: allowedDowntime(step, context, step.id),
     async run(scope) {
       if (step.id === "preflight") {
-        // Run the preflight twice. The first run precedes the claim, so that an unreachable Consul is reported together
-        // with all other problems. The second run is authoritative, because the claim then excludes concurrent changes.
+        // Run the preflight twice: before and after taking the move's lock in Consul. The first run reports an
+        // unreachable Consul together with all other problems. The second is authoritative, because the lock excludes
+        // concurrent changes.
         await step.run({ ...context, say: () => undefined });
         await requireClaim(scope);
       }
@@ -80,8 +81,8 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     journal: {
       isDone(step) {
         const journalState = replayJournal(journal.entries());
-        // Repeat the preflight if only read-only steps have run: such a move has released its claim, so the results may
-        // be stale.
+        // Repeat the preflight if only read-only steps have run: such a move has released its lock in Consul, so other
+        // commands may have changed what the preflight checked.
         return journalState.done.has(step) && !(step === "preflight" && hasOnlyRunReadOnlySteps(journalState));
       },
       recordStart: (step) => journal.append({ event: "begin", step }),
@@ -104,11 +105,11 @@ interface UndoResult {
 
 /**
  * Undoes every started step in reverse order. Slow steps that legacy does not depend on are undone last.
- * @param giveUpNewWrites allows an undo after the thaw; writes to the platform's Convex since then are kept only in a
- * file
- * @param haltedByHand after the thaw, the operator's confirmation that trading is halted and no order is open, for when
- * the API cannot ensure it. Defaults to false
- * @throws UserError after the thaw without `giveUpNewWrites`, while orders are open, or while Nomad's worker or API
+ * @param giveUpNewWrites allows an undo after legacy has restarted on the platform's Convex; its writes since then are
+ * kept only in a file
+ * @param haltedByHand for an undo after that restart, the operator's confirmation that trading is halted and no order
+ * is open, for when the API cannot ensure it. Defaults to false
+ * @throws UserError after that restart without `giveUpNewWrites`, while orders are open, or while Nomad's worker or API
  * uses the data that would be replaced
  */
 export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {

@@ -82,8 +82,8 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
 }
 
 /**
- * Returns whether a step of the thaw has started, after which the legacy processes may have written to the platform's
- * Convex.
+ * Returns whether the move's last phase ("thaw") has started, which restarts the legacy processes. From then on, they
+ * may have written to the platform's Convex.
  */
 export function hasThawStarted({ begun }: Pick<JournalState, "begun">): boolean {
   return MOVE_STEPS.some(({ id, phase }) => phase === "thaw" && begun.has(id));

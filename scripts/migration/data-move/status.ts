@@ -22,12 +22,13 @@ export interface MoveStatus {
   /** Whether trading is currently halted, and whether the legacy worker and API are currently stopped. */
   readonly now: { readonly halted: boolean; readonly stopped: boolean };
   /**
-   * Duration of the trading halt, so far or in total. After an undo that follows the thaw, this is the undo's own halt.
+   * Duration of the trading halt, so far or in total. If the move was undone after legacy had restarted, this is the
+   * duration of the undo's own halt.
    */
   readonly haltedSeconds: number | undefined;
   /** How long the legacy worker and API were stopped, so far or in total. */
   readonly stoppedSeconds: number | undefined;
-  /** The trading halt that was estimated before the freeze. */
+  /** The duration of the trading halt, as estimated before the halt began. */
   readonly estimate: TradingHaltEstimate | undefined;
   readonly next: readonly string[];
 }

@@ -18,7 +18,7 @@ export interface MoveSettings extends Pick<
   readonly sourceUrl: string;
   /** The legacy host's tailnet address. URLs on that host may use localhost instead. */
   readonly hostAddress: string;
-  /** Whether the API can be started without the other processes of `legacy.commands.start`. */
+  /** Whether `legacy.commands.startApi` is set, so that the legacy API can be started without the worker. */
   readonly apiStartsAlone: boolean;
   /** The `TIMESCALE_*` feature flags that are enabled for the platform's app. */
   readonly switchesOn: readonly string[];
@@ -60,7 +60,10 @@ export interface StepContext {
   optionalFact<K extends keyof MoveFacts>(step: K): MoveFacts[K] | undefined;
   /** Returns whether the undo leaves the platform's databases unchanged, because its Convex was unreachable. */
   isTargetLeftInPlace(): boolean;
-  /** Returns the emergency stop (kill switch) that an operator enabled after the thaw, if the undo found one. */
+  /**
+   * Returns the emergency stop (kill switch) that an operator enabled after legacy restarted on the platform's Convex,
+   * if the undo found one.
+   */
   emergencyStop(): KillSwitch | undefined;
   /** Returns how many times a step has been started, including the current attempt. */
   attempts(step: keyof MoveFacts): number;

@@ -17,7 +17,7 @@ export function listStoredMoves(folder: string, now?: () => Date): StoredMove[] 
     .map((id) => ({ id, folder: join(folder, id), journal: new JournalFile(join(folder, id), now) }));
 }
 
-/** Releases any claims still held by moves that have ended. */
+/** Releases any claims (locks in Consul) still held by data moves that have ended. */
 export async function releaseEndedMoveClaims(
   storedMoves: readonly StoredMove[],
   keys: Pick<MoveConsulKeys, "end">,

@@ -68,7 +68,7 @@ export interface SnapshotOperations {
   freeBytes(): Promise<number>;
 }
 
-/** Which side runs the worker, and which receives the traffic. */
+/** Whether legacy or Nomad is assigned to run the worker, and to receive the traffic. */
 export interface SideAssignments {
   readonly worker: string | undefined;
   readonly traffic: string | undefined;
@@ -96,7 +96,7 @@ export interface MoveConsulKeys {
    * @throws UserError naming the conflicting procedure
    */
   hold(move: string): Promise<HeldClaim>;
-  /** Releases the claim of a finished move, in case its process was killed before releasing it. */
+  /** Releases a finished move's claim (its lock in Consul), in case its process was killed before releasing it. */
   end(move: string): Promise<void>;
 }
 

@@ -40,7 +40,7 @@ export class ApiDouble {
         },
       });
     const faultStatus = this.faults.injectedStatus(path, api.uptimeMs());
-    // Count the request even if an injected fault fails it.
+    // Record the request for duplicate detection, even if an injected fault is about to fail it.
     if (path !== "/lab/echo")
       await api.received.add(request.method, path, request.headers.get("x-request-id"), api.now());
     if (faultStatus)

@@ -6,8 +6,8 @@ import { RequestIdCounter, RequestCounts, type RequestIdReport } from "../../exc
 
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 /**
- * Timeout for reporting a request id to the exchange double. The double is nearby, and the request waits for the
- * report.
+ * Timeout for reporting a request id to the exchange double. It is short, because that double is nearby and the API
+ * request waits for the report.
  */
 const REPORT_TIMEOUT_MS = 2_000;
 

@@ -12,8 +12,8 @@ import { IngestionRunWindow, INGESTION_RUN_WINDOW_MS } from "./run-window";
 /** Bounds of the retry delay after a failed write, which doubles each time, as in the app. */
 const BACKOFF = { firstMs: 2_000, longestMs: 30_000 } as const;
 /**
- * Maximum number of ten-second ingestion run windows buffered while the store is unreachable: more than an hour's
- * worth.
+ * Maximum number of ten-second periods whose ingestion_runs rows are buffered while the store is unreachable: more than
+ * an hour's worth.
  */
 const MAX_UNWRITTEN_WINDOWS = 500;
 
@@ -32,7 +32,9 @@ export class IngestionWriter {
   private notBefore = 0;
   readonly counts = { ticks: 0, flushFailures: 0, restFailures: 0, lateSteps: 0, rows: new Map<Feed, number>() };
 
-  /** @param prepare reads from the store before the first row is written; retried if it fails */
+  /**
+   * @param prepare callback that reads from the store before the first market data row is written; retried if it fails
+   */
   constructor(
     private readonly store: BackendStore,
     private readonly instance: string,
@@ -62,8 +64,8 @@ export class IngestionWriter {
   }
 
   /**
-   * Records whether data was ingested since the previous call, and starts a new ingestion run window when the current
-   * one has elapsed.
+   * Records whether data was ingested since the previous call. Every ten seconds, also ends the current ingestion runs
+   * and starts new ones.
    */
   tick(): void {
     const now = this.now();

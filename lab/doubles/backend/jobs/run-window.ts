@@ -14,7 +14,7 @@ import { equalsFilter, updateRows, upsertRows, type Row, type BackendStore } fro
  */
 export const INGESTION_RUN_WINDOW_MS = 10_000;
 const RUNS_TABLE = "ingestion_runs";
-/** Upsert key of a run's row. These fields are set at insert, so an index can find the row. */
+/** Upsert key of a row in ingestion_runs. These fields are set at insert, so an index can find the row. */
 const UPSERT_KEY_FIELDS = ["id", "source_type", "started_at"];
 /**
  * Feed whose ingestion run serves as the lock on all feeds during a window. The worker does not take the app's
@@ -39,7 +39,8 @@ export class IngestionRunWindow {
   private waitingSinceMs: number | undefined;
 
   /**
-   * @param previousProgressMs time of the last progress before this window, so that a pause across windows is measured
+   * @param previousProgressMs time at which data was last received before this window began, so that a pause that spans
+   * two windows is measured in full
    */
   constructor(
     readonly instance: string,

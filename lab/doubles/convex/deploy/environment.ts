@@ -2,8 +2,9 @@
 import type { DocumentStore } from "../store/store";
 
 const METADATA_KEY_PREFIX = "env:";
-/** Convex's limits on variable names and values. */
+/** Matches the environment variable names that Convex accepts. */
 const VARIABLE_NAME_PATTERN = /^[A-Za-z_][A-Za-z0-9_]{0,39}$/;
+/** Convex's size limit for the value of an environment variable. */
 const MAX_VALUE_BYTES = 8192;
 /** Variables that the backend sets and users cannot change. */
 const RESERVED_NAMES = ["CONVEX_CLOUD_URL", "CONVEX_SITE_URL"];

@@ -90,8 +90,8 @@ export const FEED_TABLES: readonly FeedTableDefinition[] = [
 ];
 
 /**
- * Returns the stored documents in the index range spanned by a group of rows that share their leading index fields. The
- * result is keyed by the last index field.
+ * Returns the stored documents that `rows` may overwrite, by scanning one index range. The rows must differ in no index
+ * field but the last (`feed.last`), which is also the key of the result.
  */
 async function findExistingDocuments(
   db: DocumentWriter,

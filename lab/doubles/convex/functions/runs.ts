@@ -21,7 +21,7 @@ interface Run {
   readonly fields: ConvexObject;
 }
 
-/** Initial values of a run's result fields. */
+/** Initial counts and data quality fields of a new row in ingestion_runs or sync_runs. */
 const EMPTY_RESULT: ConvexObject = {
   ...Object.fromEntries(["new", "updated", "error"].map((kind) => [`${kind}_count`, 0])),
   ...Object.fromEntries(Object.keys(qualityValidators).map((name) => [name, null])),
@@ -161,7 +161,7 @@ const startIfIdle: MutationFunction = {
     const cutoff = minutes > 0 ? Date.parse(now) - minutes * 60_000 : -Infinity;
     const key = fillDefaults({ source_type: null, source_id: null, feed: null }, args);
     const running = (await findIngestionRuns(db, key, 100)).filter(({ fields }) => fields.status === "running");
-    // A run with an invalid start time never becomes stale, so it blocks new runs.
+    // An ingestion run with an invalid start time never times out here, so it keeps blocking new runs.
     const stale = running.filter(({ fields }) => Date.parse(String(fields.started_at)) < cutoff);
     await db.patch(
       "ingestion_runs",

@@ -19,8 +19,8 @@ export class MutationBatcher {
   private readonly waiting = new Map<string, QueuedMutation[]>();
 
   /**
-   * @param withTableLocks runs a batch once its tables are free
-   * @param transaction commits all writes of `run`, or none if it throws
+   * @param withTableLocks runs a batch of mutations while holding the locks of the tables that it writes
+   * @param transaction runs a callback in a transaction, which is rolled back if the callback throws
    */
   constructor(
     private readonly withTableLocks: (tables: readonly string[], run: () => Promise<void>) => Promise<void>,

@@ -30,7 +30,8 @@ export interface PostgresSettings {
 }
 
 export function openPostgres({ url, maxConnections, tls }: PostgresSettings): Database {
-  // The short connection timeout makes a request fail before a health check times out.
+  // Keep the connection timeout short, so that with Postgres unreachable a health check gets an error response instead
+  // of timing out.
   const pool = new SQL({
     url,
     max: maxConnections,

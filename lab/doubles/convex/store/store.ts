@@ -13,8 +13,8 @@ const FIRST_TABLE_NUMBER = 10_001;
 const FIRST_SYSTEM_TABLE_NUMBER = 1;
 
 /**
- * A SQL table that holds imported documents until it replaces a live Convex table. If unused, it is dropped at the next
- * start.
+ * A SQL table that holds imported documents until it replaces a live Convex table. One left over from an unfinished
+ * import is dropped at the next start.
  */
 export interface StagedTable {
   readonly name: string;

@@ -12,7 +12,7 @@ export interface StoredDocument {
   readonly id: string;
   /** Creation time in fractional Unix milliseconds, unique within a process. */
   readonly creationTime: number;
-  /** The whole document in snapshot notation, including _id and _creationTime. */
+  /** The whole document, including _id and _creationTime, in the JSON format of a Convex export. */
   readonly text: string;
 }
 
@@ -25,7 +25,10 @@ export function generateDocumentId(): string {
 }
 
 let lastCreationTime = 0;
-/** Smallest increment that a float64 can represent at the current Unix time in milliseconds. */
+/**
+ * Increment that keeps creation times unique within one millisecond: the smallest that a float64 can represent at the
+ * current Unix time.
+ */
 const CREATION_TIME_STEP_MS = 2 ** -12;
 export function nextCreationTime(now = Date.now()): number {
   lastCreationTime = now > lastCreationTime ? now : lastCreationTime + CREATION_TIME_STEP_MS;
@@ -82,7 +85,8 @@ export function parseImportedDocument(line: string, notation: SnapshotNotation =
 function validateSystemFields(id: unknown, creationTime: unknown, text: string): StoredDocument {
   if (typeof id !== "string")
     throw new Error("InvalidIdError: Provided document ID doesn't match '_id' field, which must be a string");
-  // The type check also rejects an int64 creation time, which results when a JSON tool drops the decimal point.
+  // This also rejects a creation time that was parsed as an int64, as happens after a JSON tool has dropped its decimal
+  // point.
   if (typeof creationTime !== "number")
     throw new Error(
       `InvalidCreationTimeError: Provided creation time doesn't match '_creationTime' field ${String(creationTime)}, which must be a float`,

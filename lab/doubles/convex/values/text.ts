@@ -13,7 +13,7 @@ const INT64_MAX = 2n ** 63n - 1n;
 /** Maximum length of a Convex field name, in characters. */
 const MAX_NAME_LENGTH = 1024;
 
-/** Formats a finite float in snapshot notation. */
+/** Formats a finite float as a Convex export does: always with a decimal point or an exponent. */
 export function formatFloat(value: number): string {
   if (Object.is(value, -0)) return "-0.0";
   const size = Math.abs(value);

@@ -12,7 +12,10 @@ import { judgeSingleWorker } from "./outcomes";
 
 type Context = StepContext<CutoverWorld>;
 
-/** The guardian's longest check interval. Polling more often would find no new entries. */
+/**
+ * Shortest pause between polls of the guardian's entries. It equals the guardian's longest check interval, so polling
+ * more often would find no new entries.
+ */
 const RECHECK_INTERVAL_MS = 10_000;
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
@@ -42,7 +45,8 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
     const guardian = computeGuardianStatus(entries, { now: new Date(now), silentAfter, triggers });
     const { wellSince } = guardian;
     if (wellSince === undefined) return unhealthyGuardianOutcome(guardian, settings);
-    // Count healthy time only since the last failed rollback trigger or gap in the guardian's entries.
+    // Count healthy time only since a rollback trigger last detected a problem, or since the last gap in the guardian's
+    // entries.
     const from = Math.max(Date.parse(since), Date.parse(wellSince));
     const progress = computeWatchProgress(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;

@@ -24,7 +24,7 @@ export interface DataMoveStatus {
 }
 
 /**
- * Returns the data move's verdict and snapshot path, given its evidence from Consul.
+ * Returns the data move's verdict and snapshot path, given the verdict and record that the move stored in Consul.
  * @param folder the local folder that stores data moves
  */
 export function toDataMoveStatus({ verdict, record }: MoveEvidence, folder: string): DataMoveStatus {

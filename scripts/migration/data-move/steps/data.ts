@@ -120,8 +120,8 @@ const formatTableDiff = ({ table, added, removed, changed, samples }: TableDiff,
     .join(", ")})`;
 
 /**
- * Closes the ingestion runs that the freeze interrupted. This is the only intended change to the data, so it runs after
- * the comparison.
+ * Closes the ingestion runs that stopping the legacy processes left open. This is the only intended change to the data,
+ * so it runs after the copy has been compared with the original.
  */
 export const closeIngestionRunsStep: Step<"close-runs"> = {
   id: "close-runs",

@@ -121,7 +121,8 @@ export async function restoreKillSwitch({
 }: StepContext): Promise<void> {
   const noted = maybe("note-trading");
   if (!noted?.killSwitch) return;
-  // An emergency stop after the thaw was stored only in the platform's Convex, so it must be reapplied to legacy's.
+  // An emergency stop that an operator enabled after the switch to the platform's Convex is stored only there, so it
+  // must be reapplied to legacy's Convex.
   const emergency = stopSince();
   await waitForHealthyApi(world, signal);
   const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
@@ -160,8 +161,9 @@ export async function restoreKillSwitch({
 }
 
 /**
- * Halts trading and settles open orders before an undo after the thaw stops any process. Legacy has resumed trading by
- * then, and the undo resets its order records to their state at the freeze.
+ * Halts trading and settles open orders before an undo stops any process, if legacy has already restarted on the
+ * platform's Convex. Legacy has resumed trading by then, and the undo resets its order records to their state at the
+ * move's own halt.
  * @param byHand the operator has confirmed that trading is halted and no order is open, so failures are only reported
  * @returns an operator's emergency stop, which must stay enabled after the undo
  * @throws UserError if orders stay open, or the API fails to halt trading
@@ -277,7 +279,8 @@ export const stopWritersStep: Step<"stop"> = {
   async run(context) {
     const { world, signal } = context;
     await requireUnchangedSincePreflight(context);
-    // Stop the worker first: it sends no requests to the API, and the API does not wait for it.
+    // Stop the worker, then the API. Neither depends on the other: the worker sends no requests to the API, and the API
+    // does not wait for the worker.
     for (const writer of DATABASE_WRITER_PROCESSES) await world.host.stop(writer);
     await requireLegacyWritersStopped(world, `although it was stopped: ${SUPERVISOR_RESTART_HINT}`);
     await world.clock.wait(SUPERVISOR_RESTART_WAIT_MS, signal);

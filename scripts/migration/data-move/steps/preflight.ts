@@ -255,9 +255,12 @@ async function measureDataSize(
 }
 
 interface EnvFileSummary {
-  /** Each env file, with those of CONVEX_URL and TIMESCALE_URL that it sets. */
+  /** The env files, each with the database URL variables (CONVEX_URL, TIMESCALE_URL) that it sets. */
   readonly setting: readonly EnvFile[];
-  /** The effective value of each relevant key, from the first env file that sets it. */
+  /**
+   * The effective values of CONVEX_URL, TIMESCALE_URL and the `TIMESCALE_*` flags, each from the first env file that
+   * sets it.
+   */
   readonly values: Readonly<Record<string, string>>;
 }
 

@@ -194,8 +194,8 @@ export async function findEnvFilesWithWrongConvexUrl({
     const { [CONVEX_URL_VARIABLE]: url } = await world.host.envValues(path, [CONVEX_URL_VARIABLE]);
     if (url !== undefined) found.push({ path, url });
   }
-  // The first file takes precedence. Later files may name any Convex except the platform's, which is about to be
-  // emptied.
+  // The first env file that sets CONVEX_URL takes precedence, so it must point at legacy's own Convex. Later files may
+  // point at any Convex except the platform's, which is about to be emptied.
   return found.flatMap(({ path, url }, index) =>
     isLegacyConvexUrl(url, settings) || (index > 0 && url !== settings.convexUrl)
       ? []
@@ -255,8 +255,8 @@ export async function findTargetDatabaseUsers({ world, settings }: StepContext, 
 }
 
 /**
- * Returns a problem if the evidence in Consul has changed since this move's preflight, as it does when another move has
- * run.
+ * Returns a problem if the "data-move" gate's verdict or record in Consul has changed since this move's preflight, as
+ * it does when another move has run.
  */
 async function findEvidenceChanges({ world, fact }: StepContext): Promise<string[]> {
   const before = fact("preflight").evidence;
@@ -284,7 +284,8 @@ export async function requireUnchangedSincePreflight(context: StepContext): Prom
     findWritersWithWrongConvexUrl(context),
   ]);
   const problems = [...findNomadWriterProblems(owners, settings), ...files, ...writers, ...evidence];
-  // Skip this comparison when the import is retried: the first attempt has changed the row counts itself.
+  // Check that the platform's Convex still has the row counts of its backup. Skip this when the import is retried,
+  // because the first attempt has changed those counts itself.
   if (attempts("import") <= 1) {
     const { counts } = fact("keep-target");
     const now = await world.target.counts();

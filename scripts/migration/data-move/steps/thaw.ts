@@ -56,7 +56,8 @@ async function requireCurrentEvidence(context: StepContext): Promise<void> {
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
     return requireNoWritesSinceFreeze(context);
-  // An interrupted attempt may already have changed TIMESCALE_URL, so compare the databases only on the first attempt.
+  // Compare legacy's Postgres with its copy only on the first attempt: an interrupted attempt may already have pointed
+  // TIMESCALE_URL at the copy.
   const database = fact("preflight").timescale && attempts("switch") === 1;
   if (fact("preflight").timescale && !database)
     say(
@@ -226,7 +227,7 @@ export const startWritersStep: Step<"start"> = {
       );
       return "left";
     }
-    // Export the writes since the thaw: they exist only in the platform's Convex, which is about to be replaced.
+    // Export the platform's Convex before it is replaced: legacy's writes since the switch exist only there.
     const path = file(DISCARDED_WRITES_FILE);
     const counts = await world.target.counts();
     await world.target.exportTo(path);
@@ -300,7 +301,7 @@ export const resumeTradingStep: Step<"resume-trading"> = {
   },
 };
 
-/** Rewrites the evidence record in Consul, now that the freeze has ended and its duration is known. */
+/** Rewrites the move's JSON report in Consul, now that the trading halt has ended and its duration is known. */
 export const finalizeEvidenceRecordStep: Step<"record"> = {
   id: "record",
   title: "Complete the record",

@@ -1,4 +1,7 @@
-/** Announces the start of a freeze to the receivers of the guardian's alerts, in the guardian's alert format. */
+/**
+ * Notifies the receivers of the guardian's alerts that a data move is about to halt trading. Uses the guardian's alert
+ * format.
+ */
 import { needsAlertToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/alert-destination";
 import { request } from "../../../systems/http";
 import type { MoveWorld } from "../world";

@@ -14,8 +14,8 @@ const LIST_IMPORTS_QUERY = JSON.stringify({
   format: "convex_encoded_json",
 });
 /**
- * Timeout for the curl request. A Convex backend that has just started responds slowly, and serves no users in the
- * meantime.
+ * Timeout for the curl request to Convex. It is generous, because a backend that has just started responds slowly, and
+ * waiting affects no users.
  */
 const CURL_TIMEOUT_SECONDS = 30;
 

@@ -32,7 +32,8 @@ export function createMoveConsulKeys(
     },
     async halt() {
       const value = await read(paths.tradingHalt).catch((error: unknown) => {
-        // A cluster deployed by an earlier release denies access to this key, and does not support trading halts.
+        // Treat a denied read as "no halt": a cluster deployed by an earlier release denies access to this key, and
+        // does not support trading halts.
         if (!(error instanceof AccessDenied)) throw error;
         return undefined;
       });

@@ -1,6 +1,6 @@
 /**
  * Caches successful snapshot validations while the file's size and modification time are unchanged, because
- * revalidating a large snapshot lengthens the freeze.
+ * revalidating a large snapshot lengthens the trading halt.
  */
 import { stat } from "node:fs/promises";
 import type { SnapshotReport } from "../../../data/snapshot/types";
