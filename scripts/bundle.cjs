@@ -33,7 +33,9 @@ const SOURCES = [
   "package-lock.json",
 ];
 
-/** Synth imports only the lowest layers of scripts/, so it need not check the hundreds of files above them. */
+/**
+ * The only parts of scripts/ that synth imports. Its bundle's freshness check skips the hundreds of other files there.
+ */
 const SYNTH_SCRIPTS = ["scripts/bundle.cjs", "scripts/command", "scripts/systems"];
 
 /** Returns the paths of an entry point's source files, relative to the repository root. */
@@ -53,7 +55,7 @@ function sourceFiles(entry) {
     if (/\.[a-z]+$/.test(source)) files.push(source);
     else walk(source);
   }
-  // The runtime bundles are outputs of synth.
+  // Exclude the bundles in runtime/: synth generates them, so they are not sources.
   return files.filter((path) => !/^runtime\/[^/]+\.(mjs|css|html)$/.test(path));
 }
 

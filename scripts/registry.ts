@@ -1,5 +1,6 @@
 /**
- * The command registry. Only this file imports migration/: to retire it, delete that folder and the lines that name it.
+ * Registers all gvfx commands. Only this file imports migration/, so that folder can be retired by deleting it and the
+ * lines here that name it.
  */
 import { Command } from "commander";
 import type { Environment } from "../environments/schema";

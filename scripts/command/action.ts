@@ -13,8 +13,8 @@ export interface ActionOptions<Context> {
   /** Formats the message for an error that the handler throws. @default the error's message */
   readonly explain?: (error: unknown, context: Context) => string | Promise<string>;
   /**
-   * If set, an interrupt (such as Ctrl-C) aborts the handler's AbortSignal. Otherwise it ends the process at once,
-   * which suits short, read-only commands.
+   * If set, an interrupt (such as Ctrl-C) aborts the handler's AbortSignal. Otherwise an interrupt ends the process at
+   * once, which suits short, read-only commands.
    */
   readonly interrupt?: {
     /** Returns a notice to print as soon as the interrupt arrives. */

@@ -16,8 +16,8 @@ export const EXIT = {
 
 export interface ExitCodes {
   /**
-   * Exit code after an unexpected error. Commands that used 1 in an earlier release keep it, because scripts rely on
-   * it.
+   * Exit code after an unexpected error. Commands that exited with 1 on such errors in an earlier release still do,
+   * because scripts rely on that code.
    * @default the parent command's, or 2
    */
   readonly onError?: number;

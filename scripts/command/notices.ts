@@ -1,6 +1,6 @@
 /**
- * Urgent messages for the operator. A live task list buffers all other output until it ends, so it subscribes to these
- * and displays them itself.
+ * Shows urgent messages to the operator. While a task list is animated on the terminal, it buffers all other output, so
+ * it subscribes to these messages and displays them itself.
  */
 
 type NoticeListener = (text: string) => void;

@@ -29,8 +29,9 @@ export function createClaimedApplyRunner(task: ClaimContext): ClaimedApplyRunner
 }
 
 /**
- * Returns a handler for Terraform's output lines that marks the deploy's claim as a downtime while the worker or a
- * data-plane job is being replaced. The rest of the rollout, which can take much longer, is not marked.
+ * Returns a handler for Terraform's output lines that records expected downtime on the deploy's claim (lock) while the
+ * worker or a data-plane job is being replaced. The rest of the rollout, which can take much longer, does not count as
+ * downtime.
  */
 export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
   const restarting = new Set<string>();

@@ -141,8 +141,8 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
   await refuseVaultConflicts(connection);
   await approveNodeSshLogins(connection.env, connection.variables, signal);
   return reviewAdoption(connection, signal).catch((error: unknown) => {
-    // Tolerate an SSH failure once foundation has been fully deployed, which the CA file proves, so that a CI pipeline
-    // without SSH access can deploy.
+    // Tolerate an SSH failure once foundation is fully deployed (only then does Nomad's CA file exist), so that a CI
+    // pipeline without SSH access can deploy.
     if (error instanceof SshFailure && existsSync(connection.env.nomad.authorityFile))
       return `the nodes were not checked for an adoption: ${error.message}`;
     throw error;

@@ -62,8 +62,8 @@ async function checkPrerequisiteStack(
 
 /**
  * Returns whether a change only updates an existing Nomad job or variable. Such a pending change does not block later
- * stacks, which work with either version; they do need the identities, policies and switches that they reference by
- * name.
+ * stacks, which work with the old or the new version. Other changes do, because later stacks reference resources such
+ * as identities and policies by name.
  */
 function isJobOrVariableUpdate({ type, action }: PlannedChange): boolean {
   return action === "update" && (type === "nomad_job" || type === "nomad_variable");

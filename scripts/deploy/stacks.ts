@@ -42,7 +42,7 @@ export interface DeployStacksOptions {
   readonly underClaim?: ClaimedApplyRunner;
   /** Path of a saved plan that an operator has reviewed. Valid only when deploying a single stack. */
   readonly reviewed?: string;
-  /** Deploy even if an earlier stack has pending changes. */
+  /** Whether to deploy even if a prerequisite stack has pending changes. */
   readonly alone: boolean;
   readonly write: (text: string) => void;
   readonly signal: AbortSignal;

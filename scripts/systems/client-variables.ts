@@ -1,5 +1,6 @@
 /**
- * The connection settings that the Consul, Nomad and Vault CLIs read from environment variables, with the same meaning.
+ * Reads connection settings from the environment variables of the Consul, Nomad and Vault CLIs, and interprets them as
+ * those CLIs do.
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -47,7 +48,10 @@ export function readFileFromVariable(variables: ProcessEnvVariables, name: strin
   }
 }
 
-/** Reads the CA from the product's `_CACERT` file, or else from its `_CAPATH` folder. */
+/**
+ * Reads the CA of Consul, Nomad or Vault from the file in `<PRODUCT>_CACERT`, or else from the folder in
+ * `<PRODUCT>_CAPATH`.
+ */
 export function readCaFromVariables(
   product: Product,
   variables: ProcessEnvVariables,
@@ -71,7 +75,10 @@ function readCaFolder(folder: string, readFile: ReadFile): string {
   return certificates.join("\n");
 }
 
-/** Reads a product's TLS and basic auth settings from its environment variables. @returns undefined when none is set */
+/**
+ * Reads the TLS and basic auth settings for Consul, Nomad or Vault from environment variables.
+ * @returns undefined when none is set
+ */
 export function readTlsAndAuthSettings(
   product: Product,
   variables: ProcessEnvVariables,

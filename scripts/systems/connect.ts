@@ -1,6 +1,6 @@
 /**
- * Selects how to reach an environment: over the tailnet with credentials from variables, or, for a lab, through
- * local ports with credentials from its states. Callers do not need to know which.
+ * Selects how to reach an environment: over the tailnet with credentials from environment variables, or, for a lab,
+ * through local ports with credentials from the lab's Terraform states. Callers do not need to know which.
  */
 import type { Environment, Lab } from "../../environments/schema";
 import { readText } from "../../contracts/text-file";
@@ -43,7 +43,10 @@ export function isDisposableEnvironment({ lab }: Pick<Environment, "lab">): bool
   return lab !== undefined;
 }
 
-/** Terraform's credentials for a stack; undefined unsets an inherited variable. */
+/**
+ * Returns the environment variables with Terraform's credentials for a stack. An undefined value unsets an inherited
+ * variable.
+ */
 export function terraformCredentialVariables(env: Environment, stack: string): ProcessEnvVariables {
   return env.lab ? labTerraformVariables(env, stack) : operatorTerraformVariables(env, stack);
 }

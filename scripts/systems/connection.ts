@@ -24,7 +24,7 @@ export const NOMAD_TOKEN_OUTPUTS: Readonly<Record<NomadRole, { readonly stack: s
 export interface ConsulEndpoint {
   /** Addresses of one or more servers; the first is shown in messages. */
   readonly addresses: readonly string[];
-  /** The cutover operator's Consul token. */
+  /** The Consul ACL token with which an operator runs the cutover. */
   readonly token: string;
   readonly transport: TransportOptions;
   /** The environment variable that holds the CA file's path, for messages; undefined in a lab. */
@@ -36,7 +36,7 @@ export interface ServiceAddress {
   readonly name: string;
   readonly address: string;
   readonly port: number;
-  /** The URL in the environment file. @default built from address and port */
+  /** The service's URL, if the environment file specifies one. @default built from address and port */
   readonly url?: string;
 }
 
@@ -61,8 +61,8 @@ export interface Connection {
   /** Returns Nomad's addresses with a token for the role. @throws MissingCredential */
   nomad(role: NomadRole): NomadEndpoint;
   /**
-   * Returns Consul's addresses and token.
-   * @throws MissingCredential when there is no token, unless called with "anybody"
+   * Returns Consul's addresses and token. Pass "anybody" if anonymous access is enough.
+   * @throws MissingCredential when a token is required but there is none
    */
   consul(): ConsulEndpoint;
   consul(who: "anybody"): Omit<ConsulEndpoint, "token"> & Partial<Pick<ConsulEndpoint, "token">>;
@@ -100,7 +100,7 @@ export interface Connection {
    * @throws Error when the environment has no tailnet
    */
   probeHosts(): readonly NetworkProbeHost[];
-  /** Reads /state from a worker's lease program. */
+  /** Reads a worker's lease state from the /state endpoint of the program that holds the lease for it. */
   workerState(worker: RegisteredWorker): Promise<unknown>;
 }
 

@@ -26,7 +26,7 @@ export interface Credentials extends VaultCredentials {
 /** A request was not sent because a credential is missing. The message names it and its source. */
 export class MissingCredential extends Error {}
 
-/** A server rejected the token as invalid. Handled like a missing credential. */
+/** Thrown when a server rejects a token as invalid. Extends MissingCredential, so that callers handle both alike. */
 export class RejectedToken extends MissingCredential {}
 
 const SECRET_VARIABLES = [
@@ -45,8 +45,8 @@ const SECRET_VARIABLES = [
 ];
 
 /**
- * Removes credentials from an environment, for programs that need none. ssh would forward any that the operator's
- * SendEnv setting matches.
+ * Returns the environment variables without those that hold credentials, for child processes that need none. ssh would
+ * forward any that the operator's SendEnv setting matches.
  */
 export function withoutCredentials(variables: ProcessEnvVariables): ProcessEnvVariables {
   return Object.fromEntries(Object.entries(variables).filter(([name]) => !SECRET_VARIABLES.includes(name)));

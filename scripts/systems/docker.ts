@@ -184,7 +184,7 @@ export class DockerClient {
   async inspect(names: readonly string[]): Promise<ContainerState[]> {
     if (names.length === 0) return [];
     const { output, status, stderr } = await this.call(["container", "inspect", ...names]);
-    // A missing container makes the command fail, but the existing ones are still printed.
+    // Tolerate "No such container": the command then fails, but still prints the containers that exist.
     if (status !== 0 && !/No such container/i.test(stderr))
       throw new DockerError("failed", `docker container inspect failed: ${stderr.trim()}`);
     return (JSON.parse(output || "[]") as DockerInspectResult[]).map((it) => ({

@@ -9,7 +9,7 @@ export const LEGACY_MACHINE_NAME = "legacy";
 
 /**
  * Returns a machine's SSH target.
- * @param name an app node's name, or LEGACY
+ * @param name an app node's name, or LEGACY_MACHINE_NAME
  * @param identityFile the SSH private key file.
  * @default the operator's SSH configuration
  * @throws Error when there is no such machine, or its host key is unknown

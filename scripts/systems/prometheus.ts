@@ -8,7 +8,7 @@ const seriesSchema = z.object({
 });
 const rangeSchema = z.object({ data: z.object({ result: z.array(seriesSchema) }) });
 
-/** Queries all addresses at once and uses the first response. Times are in seconds. */
+/** Runs a range query on all Prometheus servers at once, and returns the first response. Times are in seconds. */
 export async function queryRange(
   addresses: readonly string[],
   query: string,

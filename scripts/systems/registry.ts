@@ -149,7 +149,7 @@ export class RegistryClient {
     if ("manifests" in manifest)
       return new Map(
         manifest.manifests
-          // Attestations are listed as unknown/unknown.
+          // Skip build attestations, which the index lists with the platform unknown/unknown.
           .flatMap(({ digest, platform }) =>
             platform && platform.os !== "unknown" ? [[formatPlatform(platform), digest] as const] : [],
           )

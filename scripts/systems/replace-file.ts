@@ -12,7 +12,7 @@ export interface ReplaceOptions {
 export function replaceFile(path: string, content: Uint8Array | string, { secret }: ReplaceOptions = {}): void {
   const temporary = `${path}.${process.pid}.tmp`;
   mkdirSync(dirname(path), { recursive: true, mode: secret ? 0o700 : 0o777 });
-  // A killed process with the same PID may have left a temporary file with a different mode.
+  // Remove any temporary file left by a killed process with this PID, because its permissions may be wrong.
   rmSync(temporary, { force: true });
   try {
     writeFileSync(temporary, content, { mode: secret ? 0o600 : 0o666, flag: "wx", flush: true });

@@ -27,7 +27,7 @@ export interface RunResult {
   readonly output: string;
 }
 
-/** A program ended with a status that is not accepted. */
+/** Thrown when a program's exit status is not among those that the caller accepts. */
 export class RunFailed extends Error {
   constructor(
     readonly command: string,

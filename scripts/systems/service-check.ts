@@ -21,8 +21,8 @@ export interface CheckedService {
 }
 
 /**
- * Runs a check of a service, and converts client errors to an outcome.
- * @param after name of the prerequisite check that the service is reachable; omit it for that check itself
+ * Runs a check of a service, and converts client errors to a failed or inconclusive result.
+ * @param after name of the earlier check that tests whether the service is reachable; omit it in that check itself
  */
 export async function checkService(
   service: CheckedService,

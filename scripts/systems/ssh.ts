@@ -107,7 +107,7 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
     PermitLocalCommand: "no",
     ServerAliveInterval: "5",
     ServerAliveCountMax: "2",
-    // A quieter log level would hide SSH banners, which carry Tailscale's approval URL.
+    // Keep the log level at INFO: a quieter one would hide SSH banners, which carry Tailscale's approval URL.
     LogLevel: "INFO",
     ...(target.identityFile === undefined ? {} : { IdentityFile: target.identityFile, IdentitiesOnly: "yes" }),
   };

@@ -15,7 +15,7 @@ export const TAILSCALE_API = "https://api.tailscale.com";
 export type TailscaleCredentials =
   { readonly apiKey: string } | { readonly clientId: string; readonly clientSecret: string };
 
-/** A tailnet device. headscale reports Go's zero time as the expiry of a key that never expires. */
+/** Schema of a tailnet device. For a key that never expires, headscale sets `expires` to Go's zero time (year 1). */
 const deviceSchema = z
   .object({
     name: z.string(),
@@ -91,7 +91,7 @@ export class TailscaleClient {
     });
     if (response.status === 401 || response.status === 403)
       throw new TailscaleDenied(response.status, "to validate a policy");
-    // An unparsable policy returns 400; one whose tests fail returns 200 with a message.
+    // Read validation errors from both 400 (the policy is unparsable) and 200 with a message (its tests fail).
     if (response.status !== 200 && response.status !== 400)
       throw new UnexpectedResponse(response.status, "Tailscale's policy validation");
     if (response.text.trim() === "") return [];
@@ -133,7 +133,7 @@ export class TailscaleClient {
 
   private async get(path: string, what: string): Promise<unknown> {
     const response = await this.send(path, { headers: { accept: "application/json" } });
-    // 404: Tailscale hides a tailnet from clients that may not see it.
+    // Treat 404 as denied access too: Tailscale hides a tailnet from clients that may not see it.
     if ([401, 403, 404].includes(response.status)) throw new TailscaleDenied(response.status, what);
     if (response.status !== 200) throw new UnexpectedResponse(response.status, `Tailscale, asked for ${what},`);
     return parseJsonBody({ ...response, text: huJsonToJson(response.text) }, what);

@@ -83,7 +83,10 @@ export interface VaultSecret {
   readonly destroyed?: boolean;
 }
 
-/** Statuses of the health endpoint: active, standby, replicas, isolated, uninitialized, sealed, removed. */
+/**
+ * HTTP statuses with which Vault's health endpoint reports a server's state: active, standby, two kinds of replica, cut
+ * off from the active server, uninitialized, sealed, and removed from the cluster.
+ */
 const HEALTH_STATUSES = [200, 429, 472, 473, 474, 501, 503, 530];
 const ISOLATION_REASONS: Readonly<Record<number, string>> = {
   474: "does not reach the active server",
@@ -248,7 +251,7 @@ export class VaultClient {
   }
 }
 
-/** String and number fields, as strings. */
+/** Returns a secret's string and number fields, converted to strings. */
 function textFields(data: Readonly<Record<string, unknown>>): Record<string, string> {
   const fields = Object.entries(data).filter(([, value]) => typeof value === "string" || typeof value === "number");
   return Object.fromEntries(fields.map(([name, value]) => [name, String(value)]));

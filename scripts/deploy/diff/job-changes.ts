@@ -1,6 +1,6 @@
 /**
- * Describes the changes to a Nomad job, such as "count 2 to 3" or "memory 512 to 1024 MB". A field without a rule is
- * described by its path. Has no side effects.
+ * Describes the changes to a Nomad job, such as "count 2 to 3" or "memory 512 to 1024 MB". A field that
+ * `DESCRIPTION_RULES` does not cover is described by its JSON path. Has no side effects.
  */
 import { Duration } from "../../../contracts/units";
 import { joinWithAnd } from "../preview/shared-text";
@@ -96,7 +96,7 @@ const DESCRIPTION_RULES: readonly DescriptionRule[] = [
     ({ before, after }, [, file]) => describeTemplateChange(file, before, after).map((text) => ({ text })),
   ],
   [/^Meta\/variables$/, () => "its Nomad variables changed, so it is redeployed"],
-  // Nomad replaces a job's allocations when its Meta changes.
+  // Report a redeploy even for this descriptive field: Nomad replaces a job's allocations when its Meta changes.
   [/^Meta\/rationale$/, () => "its rationale changed, so it is redeployed"],
   [
     /^(KillTimeout|ShutdownDelay)$/,
@@ -181,7 +181,8 @@ function describeSettingChange(key: string, { before, after }: LeafChange): stri
 }
 
 function describeLeafChange(leaf: LeafChange, { of, key }: FieldLocation): JobChangeDescription[] {
-  // A guardrail keeps secrets out of jobs, but a job deployed without that guardrail may contain one.
+  // Hide the value of a field whose name suggests a secret: a job deployed without the guardrail against secrets may
+  // contain one.
   if (isSecretName(key.at(-1)!))
     return [
       {

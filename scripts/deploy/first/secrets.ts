@@ -10,9 +10,10 @@ import { createSecretReader, type SecretInput } from "../../keys/secrets/init";
 import { missingSecretsByJob, computeSecretsState, type SecretPathReadResult } from "../../keys/secrets/state";
 
 /**
- * Prompts for each secret that a job requires, and that neither the store nor the input has. Answers stay in memory.
+ * Prompts for each secret that a job requires and that is missing from both the secret store and `input`. Answers stay
+ * in memory.
  * @param stored the store's content; empty before it exists
- * @returns an input that needs no further prompt
+ * @returns `input` with the answers added, so that it needs no further prompt
  * @throws ProblemError that lists the secrets which are still missing
  */
 export async function collectSecrets(

@@ -84,8 +84,8 @@ export async function permitVolumeInitialization(
     (empty.length > 0 && recorded && `Consul's key ${key} records a first boot (${recorded.value})`) ||
     (empty.length > 0 && withData.length > 0 && `${withData[0]} has data`) ||
     (await findCutoverKey(env, systems)) ||
-    // If a resumed deploy finds a permit file on every blank volume, a deployed stateless job is no evidence: it is
-    // registered even if the stateful jobs never started.
+    // If a resumed deploy finds a permit file on every blank volume, a deployed stateless job does not prove that the
+    // volumes once held data: such a job is registered even if the stateful jobs never started.
     ((empty.length > 0 || !resumed) && (await findDeployedStatelessJob(systems)));
   if (evidence) throw lostVolumeError(env, blank, evidence);
   const writePermit = (folder: string): string =>
@@ -133,8 +133,8 @@ async function findCutoverKey(env: Environment, { consul }: FirstBootClients): P
 }
 
 /**
- * Returns evidence of an earlier boot if a stateless job is known, since those are deployed after the two jobs with
- * volumes.
+ * Returns evidence that the platform has run before if a stateless job exists in Nomad or in data-plane's state.
+ * Stateless jobs are deployed after the two jobs with volumes.
  */
 async function findDeployedStatelessJob({ knownJobs }: FirstBootClients): Promise<string | undefined> {
   const known = await knownJobs();

@@ -19,8 +19,8 @@ export const WORKSPACE_SETTINGS = {
 } as const;
 
 /**
- * For each stack, the stacks that read its outputs. The only shared output is Nomad's CA certificate, unless the
- * environment's CA file provides it.
+ * For each stack, the stacks that read its outputs. The only shared output is Nomad's CA certificate, which no stack
+ * needs to read once the environment's CA file exists.
  */
 const STATE_READERS: Readonly<Record<StackId, readonly StackId[]>> = {
   foundation: ["data-plane", "app", "cutover"],

@@ -211,8 +211,9 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
           );
         const platform = nodePlatform(env);
         const home = parseImageLocation(origin);
-        // Pull by the platform-specific digest if possible: Docker may have cached another platform under the index
-        // digest. If only Docker can log in to the source registry, it selects the platform itself.
+        // Pull by the digest for the nodes' CPU platform, because Docker may have cached another platform under the
+        // multi-platform digest. If gvfx cannot read the source registry (only Docker can log in), use the
+        // multi-platform digest and let Docker select.
         const platforms = await registry(task.connection, home.host)
           .platforms(home.repository, digest)
           .catch(() => undefined);

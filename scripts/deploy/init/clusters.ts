@@ -61,8 +61,8 @@ export function buildConsulSection(
   const domain = common("domain", ({ DebugConfig }) => DebugConfig.DNSDomain.replace(/\.$/, ""));
   common("servers", ({ peers }) => peers.toSorted().join(" "));
   const existingAgents = nodes.filter(({ consul, device }) => consul && !servers.includes(device.address));
-  // Existing Consul agents on the nodes must serve plain HTTP, so TLS is needed only if foundation installs an agent or
-  // the Consul servers run on other machines.
+  // Use TLS only if foundation must install a Consul agent or the Consul servers run on other machines. Otherwise the
+  // nodes' existing agents are enough, and those must serve plain HTTP.
   const selfContained = nodes.every(({ consul }) => consul) && nodes.some(({ consul }) => consul?.Config.Server);
   const server = agents.find(({ Config }) => Config.Server)?.DebugConfig;
   const tls = !selfContained && server !== undefined && server.HTTPSPort > 0;
@@ -159,7 +159,7 @@ export function findNomadCluster(
     .filter(({ address }) => !nodes.some(({ device }) => device.address === address));
   return {
     region: common("region", "Region"),
-    // App nodes come first, so their datacenter is preferred: the witness runs no jobs.
+    // Prefer an app node's datacenter, because the witness runs no jobs. App nodes come first in `found`.
     datacenter: found[0].nomad.Datacenter,
     dataDir: common("data directory", "DataDir"),
     clients: [...new Set(others.flatMap(({ address }) => address ?? []))].sort(),

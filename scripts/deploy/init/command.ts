@@ -151,7 +151,8 @@ function parseName(text: string): string {
 }
 
 function parseMirror(text: string): string {
-  // Reject credentials and queries, because the URL is written into the environment file, which is committed.
+  // Reject a URL with credentials or a query string, which may be secret: the URL is written into the committed
+  // environment file.
   if (!/^https?:\/\/[^@?#]+$/.test(text) || !URL.canParse(text))
     throw new InvalidArgumentError("must be an http or https URL without credentials or a query.");
   return text.replace(/\/+$/, "");

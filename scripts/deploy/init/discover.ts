@@ -68,7 +68,10 @@ export interface DiscoveryContext extends DiscoverySources {
   readonly note: (text: string) => void;
 }
 
-/** The tailnet tags that the migration plan specifies. Only one environment per tailnet can use them. */
+/**
+ * The tailnet tags that the app's plan for migrating to Nomad prescribes. Only one environment per tailnet can use
+ * them.
+ */
 const MIGRATION_PLAN_TAILNET_TAGS = {
   server: "tag:nomad-server",
   client: "tag:nomad-client",
@@ -287,7 +290,8 @@ async function discoverVersions(
   };
   const running = sortVersions(filterNomadNodes(nodes).map(({ nomad }) => nomad.Version.Version));
   const [nomad, consul] = await Promise.all([
-    // Nomad cannot be downgraded, and a Consul client must not be newer than its servers.
+    // Choose the newest Nomad version, because Nomad cannot be downgraded, and the oldest running Consul version,
+    // because a Consul client must not be newer than its servers.
     program("nomad", sortVersions([...running, DEFAULT_VERSIONS.nomad]).at(-1)!),
     program("consul", sortVersions(consulAgents.map(({ Config }) => Config.Version))[0]),
   ]);

@@ -1,9 +1,14 @@
-/** Raises the app's memory limits to its requirements, as far as the app nodes' memory allows. */
+/**
+ * Raises the memory limits of the app's jobs to the amounts that the app needs, as far as the app nodes' memory allows.
+ */
 import type { Environment } from "../../../environments/schema";
 import { formatMib, planMemory } from "../../systems/app/memory-limits";
 import type { EnvironmentFieldOverride } from "./overrides";
 
-/** @param totalsMib memory of each app node; undefined where it could not be read, which keeps the defaults */
+/**
+ * Returns the environment file overrides that raise the app's memory limits.
+ * @param totalsMib memory of each app node, or undefined if unreadable; then no limit is raised
+ */
 export function fitMemoryLimits(
   env: Environment,
   totalsMib: readonly (number | undefined)[],

@@ -13,7 +13,8 @@ export interface EnvironmentFieldOverride {
 }
 
 /**
- * Matches the objects whose defaults are replaced, not merged, once the file sets them (environments/with-defaults.ts).
+ * Matches the paths of objects that lose all their default fields once the environment file sets the object
+ * (environments/with-defaults.ts).
  */
 const GROUP_WITHOUT_MERGED_DEFAULTS = /^(resources\.\w+|legacy\.commands)$/;
 

@@ -114,7 +114,7 @@ export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
   });
   const controlServer = await readControlServer(cli);
   const owner = Object.values(status.User ?? {}).find(({ ID }) => ID === self.UserID)?.LoginName;
-  // A headscale policy writes a user without an email address as "name@".
+  // Append "@" to a login that is not an email address, because headscale policies write such a user as "name@".
   const login = owner && controlServer && !owner.includes("@") ? `${owner}@` : owner;
   return { devices, controlServer, login: self.Tags?.length ? undefined : login };
 }

@@ -17,7 +17,10 @@ import { declareExitCodes, EXIT } from "../../command/exit-codes";
 
 const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
 
-/** Output width in columns. The tables do not fit below the minimum, and lines are hard to follow above the maximum. */
+/**
+ * Minimum, maximum and fallback width of the preview, in columns. Narrower output does not fit the tables, and wider
+ * lines are hard to follow.
+ */
 const WIDTH = { least: 88, most: 120, unknown: 100 } as const;
 
 export interface PreviewDependencies extends CommandIo {

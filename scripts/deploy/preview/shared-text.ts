@@ -84,7 +84,10 @@ export function formatResourceTypes(types: readonly { readonly type: string; rea
   return types.map(({ type, count }) => (count === 1 ? type : `${count}${NON_BREAKING_SPACE}${type}`)).join(", ");
 }
 
-/** Settings that all service jobs share, so that the preview states them once. A field is empty if the jobs differ. */
+/**
+ * Health check and update settings that all service jobs share, so that the preview states them once. A field is empty
+ * if the jobs differ.
+ */
 export interface SharedJobSettings {
   readonly checkedEvery: string;
   readonly updateLimit: string;

@@ -40,7 +40,7 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
         const dead = deaths.flat();
         for (const failure of failures) write(formatFailedDeployment(failure, createCommandHints(env).allocation));
         for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
-        // A run of a periodic job has the id <job>/periodic-<time>.
+        // Compare only the id's first segment, to include the runs of a periodic job (<job>/periodic-<time>).
         const ofAsked = allocations.filter(({ jobId }) => asked.includes(jobId.split("/")[0]));
         for (const line of formatRecentOomKills(ofAsked, new Date())) write(line);
         if (failures.length + dead.length > 0) return EXIT.failed;

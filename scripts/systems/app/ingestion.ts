@@ -2,9 +2,9 @@
  * Client for the app's endpoint that ingests market data from the exchange. The app responds only when ingestion has
  * finished, and continues if the caller disconnects, so a missing response leaves the outcome unknown.
  *
- * Uses `POST /ingestion/bingx/backfill`, which ingests all feeds and reports what it wrote.
- * `/bingx/market-data/backfill` counts as a scheduled run, skips feeds that ran within the worker's interval, and
- * always returns 202.
+ * Uses `POST /ingestion/bingx/backfill`, which ingests all feeds and reports what it wrote. The alternative,
+ * `/bingx/market-data/backfill`, is unsuitable: it counts as a scheduled run, skips feeds that ran within the worker's
+ * interval, and always returns 202.
  */
 import { z } from "zod";
 import { BACKFILL_PATH, LONGEST_CALL } from "../../../contracts/http";
@@ -102,7 +102,8 @@ function parseResult({ status, text }: HttpResponse): IngestResult {
     return { outcome: "ingested", pair: summary.pair, rows };
   }
   const reason = parseReason(text);
-  // 408 and 429 may come from a proxy that has already forwarded the request.
+  // Do not treat 408 and 429 as a refusal by the app: they may come from a proxy that has already forwarded the
+  // request.
   if (status >= 400 && status < 500 && status !== 408 && status !== 429) return { outcome: "refused", status, reason };
   return { outcome: "lost", reason: `it answered ${status}${reason ? `: ${reason}` : ""}` };
 }

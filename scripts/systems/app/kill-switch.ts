@@ -46,7 +46,9 @@ export type KillSwitchAction =
  */
 export type KillSwitchClient = (action: KillSwitchAction, signal: AbortSignal) => Promise<KillSwitchWithPendingOrders>;
 
-/** The app has never stored a configuration in this database. Its default is a disabled agent in paper mode. */
+/**
+ * Thrown when the database has no trading agent configuration. The app then defaults to a disabled agent in paper mode.
+ */
 export class TradingAgentConfigMissing extends Error {}
 
 /**
@@ -69,7 +71,7 @@ const readingSchema = z.object({
 
 /**
  * Creates a kill switch client that uses the app's API.
- * @param side the side that must respond, if `address` is a gateway.
+ * @param side the deployment (legacy or Nomad) that must respond, if `address` is a gateway.
  * @default any
  */
 export function createApiKillSwitchClient(
@@ -85,8 +87,8 @@ export function createApiKillSwitchClient(
       if (side && response.headers[SIDE_HEADER] !== side) throw new Error(`${address} does not lead to ${side}'s API`);
       return result;
     };
-    // Read the kill switch from the trading agent's configuration, where a database failure shows as a recognizable
-    // fallback ID. The kill switch's own GET route would report that failure as "off".
+    // Read the kill switch from the trading agent's configuration, because a database failure is detectable there: the
+    // app returns FALLBACK_AGENT_CONFIG_ID. The kill switch's own GET route would report that failure as "off".
     const read = async (): Promise<KillSwitch> => {
       const config = tradingAgentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
       if (config.id === FALLBACK_AGENT_CONFIG_ID) throw new Error(`the API at ${address} cannot read its database`);
@@ -99,8 +101,8 @@ export function createApiKillSwitchClient(
       await send(KILL_SWITCH_PATH, { enabled: false });
     const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
     const ages = data.map(({ created_at }) => (Date.now() - Date.parse(created_at)) / 1_000 || 0);
-    // Read the kill switch after the trades: a database failure yields an empty trade list, and only this read detects
-    // it.
+    // Read the kill switch again after listing the trades. A database failure makes the trade list look empty, whereas
+    // reading the kill switch throws.
     const after = await read();
     return { ...after, pendingAges: ages.filter((age) => age < ORDER_LIFETIME.seconds) };
   };

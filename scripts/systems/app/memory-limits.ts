@@ -3,7 +3,8 @@ import { Size } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 
 /**
- * The limits in the app's own Nomad jobs (deploy/nomad in its repository), in the order in which they get spare memory.
+ * The memory limits that the app's repository sets for its services (in deploy/nomad). Spare node memory goes to the
+ * services in this order.
  */
 const APP_MEMORY_REQUIREMENTS = [
   { key: "api", neededMib: 4_096 },

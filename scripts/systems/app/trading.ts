@@ -143,11 +143,11 @@ export class TradingStoreUnavailable extends Error {
 export interface LegacyApi {
   /** Checks the API's /health endpoint. @throws Error when the API is unreachable or unhealthy */
   healthy(): Promise<void>;
-  /** Returns the IDs of the trading agents. @throws TradingImpossible */
+  /** Returns the IDs of the trading agents. @throws TradingStoreUnavailable */
   agents(): Promise<readonly string[]>;
   /**
    * Returns the stored kill switch. Unlike the app's GET route for it, does not report "off" when the store fails.
-   * @throws TradingImpossible
+   * @throws TradingStoreUnavailable
    */
   killSwitch(): Promise<KillSwitch>;
   /** Sets an agent's kill switch. @throws Error unless the response confirms the new state */

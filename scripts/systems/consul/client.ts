@@ -131,7 +131,7 @@ export class ConsulClient {
   async servers(): Promise<ConsulServer[] | undefined> {
     const response = await this.get("/v1/operator/autopilot/health");
     if (response.status === 403) return undefined;
-    // 429: at least one server is not healthy; the body is the same.
+    // Accept 429 too: Consul returns it, with the normal health report, when a server is unhealthy.
     if (response.status !== 200 && response.status !== 429)
       throw new UnexpectedResponse(response.status, "Consul's autopilot");
     return (healthSchema.parse(parseJsonBody(response, "Consul's autopilot")).Servers ?? []).map((s) => ({

@@ -78,7 +78,7 @@ export class ConsulCluster {
   /** Reads keys in one transaction. A missing key has index 0. @throws KeysHiddenByAcl */
   async readAll(...keys: readonly string[]): Promise<z.output<typeof entrySchema>["KV"][]> {
     const what = `Consul's ${keys.length === 1 ? "key" : "keys"} ${keys.join(" and ")}`;
-    // With "get", a missing key would fail the whole transaction.
+    // Use the verb "get-or-empty": with "get", a missing key would fail the whole transaction.
     const reads = JSON.stringify(keys.map((Key) => ({ KV: { Verb: "get-or-empty", Key } })));
     const { Results } = readSchema.parse(requireJson(await this.send("PUT", "/v1/txn?consistent", reads), what));
     if (Results?.length !== keys.length) throw new KeysHiddenByAcl(`the token may not read ${what}`);

@@ -23,7 +23,10 @@ export interface ConvexAccess {
    * @throws Error that says which variable, secret or command is missing
    */
   adminKey(): Promise<string>;
-  /** Returns the Convex instance name: from the environment for the Nomad side, or from the admin key for legacy. */
+  /**
+   * Returns the Convex instance name. The platform's comes from the environment file; legacy's is parsed from its admin
+   * key.
+   */
   instanceName(): Promise<string>;
   /** How to find the backend's log, for messages. @default "its log" */
   readonly log?: string;
@@ -104,7 +107,7 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
   const lines = await runScript(machine(LEGACY_MACHINE_NAME), buildRunAsLoginUserScript(checkout, convexAdminKey), {
     variables: withoutCredentials(variables),
   });
-  // Convex's generate_admin_key.sh prints a heading before the key.
+  // Take the last line that is an admin key, because Convex's generate_admin_key.sh prints a heading first.
   const key = lines.map((line) => line.trim()).findLast((line) => parseAdminKeyInstanceName(line) !== undefined);
   if (!key)
     throw new Error(

@@ -14,8 +14,8 @@ import type { ConvexAccess } from "./access";
 export const CLI_VERSION = "1.48.0";
 const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
 /**
- * The only environment variables passed to the CLI. Excludes credentials, CONVEX_DEPLOYMENT (which crashes it), and
- * variables that reveal an automated caller.
+ * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
+ * the CLI), and variables from which the CLI would detect that it runs under automation.
  */
 const INHERITED_VARIABLES = [
   "PATH",
@@ -102,14 +102,15 @@ export function createConvexCli(access: ConvexAccess, io: CliDependencies): Conv
           .map((line) => line.trim())
           .filter((line) => /^[A-Za-z_][A-Za-z0-9_]*$/.test(line));
         const values: Record<string, string> = {};
-        // Get each value separately, because `env list` quotes multi-line values. The CLI appends one newline to each.
+        // Get each value separately, because `env list` quotes multi-line values. Strip the newline that `env get`
+        // appends.
         for (const name of names) values[name] = (await run(["env", "get", name], project)).replace(/\n$/, "");
         return values;
       }),
     setEnvironment: (values) =>
       withTemporaryProject(io, async (project) => {
-        // Pass the value on standard input, since an argument would show in the process list. The CLI strips one
-        // trailing newline.
+        // Pass the value on standard input, since an argument would show in the process list. Append a newline, because
+        // the CLI strips one.
         for (const [name, value] of Object.entries(values))
           await run(["env", "set", "--force", name], project, `${value}\n`);
       }),

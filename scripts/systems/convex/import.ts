@@ -183,8 +183,8 @@ async function waitForImport(
 }
 
 /**
- * Reads an import's status, retrying on timeouts. The import continues on the backend, so giving up after one slow
- * response would only prolong a trading halt.
+ * Reads an import's status, retrying on timeouts. The import continues on the backend, so failing after one slow
+ * response would gain nothing, and would prolong any trading halt that waits for the import.
  */
 async function pollStatus(
   instance: ConvexInstance,

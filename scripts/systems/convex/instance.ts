@@ -110,7 +110,7 @@ export class ConvexInstance extends ConvexApi {
           paginationOpts: { cursor, numItems },
         })) as unknown as typeof response;
       } catch (error) {
-        // Rows that contain artifacts are large, so retry an oversized page with fewer rows.
+        // Retry an oversized page with fewer rows: some tables have very large rows.
         if (!isResponseTooLarge(error) || numItems === 1) throw error;
         numItems = Math.max(1, Math.floor(numItems / 4));
         continue;

@@ -84,8 +84,8 @@ export function connectToLab(
     },
     consul() {
       const { consul } = readLabAccess(env);
-      // As in production, prefer an exported management token: after a rebuild, the token in the cutover's state no
-      // longer exists.
+      // As in production, prefer the management token if CONSUL_HTTP_TOKEN holds it: after Consul is rebuilt, the token
+      // in the cutover stack's state is no longer valid.
       const own =
         variables.CONSUL_HTTP_TOKEN === consul.token
           ? consul.token

@@ -36,7 +36,7 @@ export function readStackOutputs(env: Environment, stack: string): Outputs | und
     );
   const file = join(env.backend.folder, `${stack}.tfstate`);
   if (!existsSync(file)) return undefined;
-  // Terraform creates an empty file when it first locks the state.
+  // Treat an empty file as an empty state: Terraform creates one when it first locks the state.
   const state = parseJson(readText(file).trim() || "{}");
   if (typeof state !== "object" || state === null)
     throw new Error(

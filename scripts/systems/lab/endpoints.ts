@@ -101,7 +101,7 @@ export function formatLabShellExports(
     CONSUL_HTTP_ADDR: consul.address,
     CONSUL_HTTP_TOKEN: consul.token,
     CONSUL_CACERT: ca.lab,
-    // The foundation stack's Tailscale provider needs this key.
+    // The foundation stack's Tailscale provider needs TAILSCALE_API_KEY.
     TAILSCALE_API_KEY: env.tailnet.enabled ? tailnetKey() : undefined,
     ...Object.fromEntries(
       ["VAULT", "BAO"].flatMap((name) => [

@@ -36,7 +36,7 @@ export function listLabMachines(env: Environment, lab: Lab): Machine[] {
     role,
     published: lab.published.filter((entry) => entry.machine === at(name)).map(({ port, on }) => ({ port, on })),
   });
-  // A legacy host that runs on a node shares that node's address, and therefore its published ports.
+  // If the legacy app runs on an app node, use that node's published ports for the legacy host: they share one address.
   const at = (name: string): string => (name === "legacy" ? (env.legacy.host.node ?? name) : name);
   return [
     ...env.nodes.map((node) => machine(node.name, "node", node.tailnetAddress)),

@@ -13,7 +13,8 @@ export function listLabProbeHosts(given: Environment, lab: Lab, engine: DockerCl
   const env = onTailnet(given);
   const { operators, operatorGroup, userGroup, userGroupMembers } = env.tailnet;
   const machines = tailnetMachines(env);
-  // The exit node's address is always reserved, but the machine exists only when egress is configured.
+  // Skip the exit node unless egress is configured: its address is always reserved, but the machine does not exist
+  // otherwise.
   const members = labMembers(env, lab).filter(({ owner }) => owner !== EXIT || env.egress);
   return members.map(({ name, address, owner }) => ({
     ...(machines.find((machine) => machine.address === address) ?? {

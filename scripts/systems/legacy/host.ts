@@ -141,7 +141,8 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
     );
     const strangers = linesOf("match").flatMap(([pid, args, directory]) => {
       const other = { pid: Number(pid), args: decodeBase64(args) };
-      // A worker that runs under the lease program is a child of the process in the PID file.
+      // Do not report descendants of the PID file's process as extra processes: a worker started by the lease program
+      // is one.
       if (isDescendant(other.pid, running?.pid, parents)) return [];
       const belongs = runsInCheckout(other.args, decodeBase64(directory), spellings);
       return belongs === false ? [] : [belongs ? other : { ...other, directoryUnknown: true }];

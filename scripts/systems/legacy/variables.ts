@@ -4,7 +4,10 @@ import type { LegacyHost } from "./types";
 
 export const CONVEX_URL_VARIABLE = "CONVEX_URL";
 export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
-/** The variable that enables the app's agent store, without which it cannot trade. */
+/**
+ * The environment variable that enables the database store of the app's trading agent. The app cannot trade without
+ * that store.
+ */
 export const TRADING_STORE_VARIABLE = STORE_SWITCHES.trading;
 /** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
 export const TIMESCALE_STORE_FLAGS: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);

@@ -15,8 +15,8 @@ export class NomadAcl extends NomadApi {
   }
 
   /**
-   * Bootstraps the ACL system. With status 200, the body is a new management token; otherwise it contains the reset
-   * index.
+   * Bootstraps the ACL system. With status 200, the body is a new management token; otherwise it contains the index
+   * needed to reset an earlier bootstrap.
    */
   bootstrap(): Promise<HttpResponse> {
     return this.send("/v1/acl/bootstrap", { method: "POST", body: {} });

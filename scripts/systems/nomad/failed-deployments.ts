@@ -74,7 +74,7 @@ export async function findFailedDeployment(
     .parse((await nomad.read(`/v1/job/${job}/deployments?all=true`, `Nomad's deployments of ${job}`)) ?? [])
     .sort((a, b) => b.CreateIndex - a.CreateIndex);
   const [newest, before] = deployments;
-  // An auto-revert creates a new deployment with the next job version, so the failed deployment is the previous one.
+  // If the newest deployment is an auto-revert (it has the next job version), report the failed deployment before it.
   const reverted =
     before?.Status === "failed" &&
     /rolling back/i.test(before.StatusDescription) &&

@@ -43,7 +43,9 @@ export interface NomadHistory {
   readonly oomKills?: readonly OomKill[];
 }
 
-/** Nomad reports an unset time as year 1. */
+/**
+ * Parses a Nomad timestamp to epoch milliseconds. Returns undefined for an unset time, which Nomad reports as year 1.
+ */
 const parseTime = (text?: string | null) => (text && !text.startsWith("0001-") ? Date.parse(text) : undefined);
 const toMilliseconds = (nanoseconds: number) => Math.floor(nanoseconds / 1e6);
 

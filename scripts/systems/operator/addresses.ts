@@ -38,7 +38,7 @@ export function resolveConsulConnectionTarget(
     });
     return { addresses: [...new Set([new URL(consul.address).origin, ...each])] };
   }
-  // Consul's CLI never falls back to HTTP once CONSUL_HTTP_SSL is true, whatever the address says.
+  // Like Consul's CLI, use HTTPS if CONSUL_HTTP_SSL is true, even for an http:// address.
   const scheme = readBooleanVariable(variables, "CONSUL_HTTP_SSL") || given.startsWith("https://") ? "https" : "http";
   if (given.startsWith(UNIX_SOCKET_SCHEME) && given !== UNIX_SOCKET_SCHEME)
     return { addresses: [`${scheme}://localhost`], socketPath: given.slice(UNIX_SOCKET_SCHEME.length) };
@@ -74,8 +74,8 @@ function refusePlainConsul({ consul }: Environment, variables: ProcessEnvVariabl
 }
 
 /**
- * Returns the Nomad addresses to try: NOMAD_ADDR, `nomad.address`, then every app node. A different cluster fails
- * verification against the environment's CA.
+ * Returns the Nomad addresses to try: NOMAD_ADDR, `nomad.address`, then every app node. A NOMAD_ADDR of another cluster
+ * is harmless, because that cluster's certificate fails verification against the environment's CA.
  */
 export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: ProcessEnvVariables): string[] {
   const given = readVariable(variables, "NOMAD_ADDR");

@@ -32,7 +32,8 @@ const BASE_TERRAFORM_VARIABLES: Variables = {
  * NOMAD_TOKEN, the token comes from foundation's local state.
  */
 export function operatorTerraformVariables(env: Environment, stack: string): Variables {
-  // The providers would ignore or misapply these variables. Refusing them here stops a first deploy before any change.
+  // Reject CONSUL_, NOMAD_ and VAULT_ variables that the providers would ignore or misapply, before a first deploy
+  // changes anything.
   if (stack === "foundation" || stack === "cutover") requireUsableConsulAddress(env, process.env);
   if (stack === "foundation") resolveNomadAddresses(env, process.env);
   if (stack === "foundation" && env.vault) resolveVaultAddress(env.vault, process.env);

@@ -1,6 +1,6 @@
 /**
- * Shared Terraform operations on a synthesized stack's folder: `init`, skipped while providers and backend are
- * unchanged, and lock-free plans.
+ * Runs `terraform init` (skipped while providers and backend are unchanged) and `terraform plan` (without the state
+ * lock) in a synthesized stack's folder.
  */
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -90,8 +90,7 @@ export class Terraform {
 
   private async prepare(stack: AnyStackId): Promise<void> {
     requireExistingState(this.env, stack);
-    // Remove any block that synthesis put on planning because the state was lost: the state may have been restored
-    // since.
+    // Allow planning again if synthesis disabled it because the state was lost: the state may have been restored since.
     setPlanRefusal(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
     await ensureInitialized(this.folder(stack), () => this.terraform(stack, INIT_ARGUMENTS, { logAs: "init" }));
@@ -181,8 +180,8 @@ export class Terraform {
   /**
    * Runs an apply or a destroy. SIGHUP, a second SIGINT or a closed pipe would end Terraform before it writes its state
    * and releases its lock. So it runs outside the terminal's process group, gets one SIGINT, and is waited for.
-   * @param options.signal replaces this process's interrupts
-   * @param options.finish let it run to its end after an interrupt.
+   * @param options.signal interrupts Terraform, in place of this process's own interrupt signals
+   * @param options.finish let Terraform run to its end after an interrupt.
    * @default false
    */
   private change(
@@ -205,8 +204,8 @@ export class Terraform {
       } finally {
         makeStatesPrivate(this.env);
       }
-      // Throw the interrupt if the caller passed no abort signal, since it would otherwise continue with the next
-      // stack.
+      // A caller that passed no abort signal cannot see the interrupt, so throw to keep it from continuing with the
+      // next stack.
       if (signal?.aborted && !options.signal) throw new Interrupted(`interrupted after Terraform finished ${stack}`);
     });
   }

@@ -23,7 +23,7 @@ export interface NetworkFlow {
   readonly to: string;
   /** Destination ports or port ranges. Empty if Nomad assigns the port. */
   readonly ports: readonly string[];
-  /** Description of the flow, such as "with its exchange keys". */
+  /** Short label for the network flow, such as "with its exchange keys" for a job that calls an exchange. */
   readonly what: string;
 }
 
@@ -117,8 +117,8 @@ function mergeFlows(known: NetworkFlow, flow: NetworkFlow): NetworkFlow {
 }
 
 /**
- * Finds a job's outgoing flows from the Consul service names (`host:port`, or libpq's `host port=`) and the legacy
- * address in its configuration, and from its secrets and workload identities.
+ * Infers a job's outgoing network flows from its secrets, its workload identities, and the addresses in its
+ * configuration: Consul service names (`host:port`, or libpq's `host port=`) and the legacy host's address.
  */
 function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): NetworkFlow[] {
   const text = spec.group.tasks

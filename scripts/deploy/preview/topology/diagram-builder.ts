@@ -15,7 +15,7 @@ const NAME_ROW_HEIGHT = 19;
 export class DiagramBuilder {
   readonly boxes: Box[] = [];
   readonly labels: Label[] = [];
-  /** The edge at which flow lines meet each row, by participant id. */
+  /** For each diagram row, the edge where flow lines attach, keyed by the id of the row's caller or callee. */
   readonly anchors = new Map<string, RowAttachmentEdge>();
   private y = 2;
   private nodesTop = 0;

@@ -40,7 +40,8 @@ export function assignFlowsToLanes(rows: readonly FlowParticipant[], flows: read
 }
 
 /**
- * Groups flows into lanes: one per caller (`from`), or one per set of callees that have the same callers (`callers`).
+ * Groups flows into lanes (the diagram's vertical lines).
+ * @param by "from" for one lane per caller; "callers" for one per set of callees that have identical callers
  */
 function groupFlows(flows: readonly NetworkFlow[], by: "from" | "callers"): NetworkFlow[][] {
   const callersOf = (to: string): string =>

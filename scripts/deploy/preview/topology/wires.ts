@@ -23,7 +23,8 @@ export function routeFlowLines(
   const middle = (id: string): number => (anchors.get(id)!.top + anchors.get(id)!.bottom) / 2;
   for (const { id } of rows) {
     const { x, top, bottom } = anchors.get(id)!;
-    // Lanes that lead upward attach above those that lead downward, which reduces crossings.
+    // On a row's edge, attach the lines that lead to higher rows above those that lead to lower rows, to reduce
+    // crossings.
     const pull = (lane: FlowLane): number => {
       const others = [...lane.callers, ...lane.called].filter((other) => other !== id).map(middle);
       return others.reduce((sum, y) => sum + y, 0) / others.length - middle(id);

@@ -57,9 +57,9 @@ const REPLACED_KEYS: ReadonlySet<string> = new Set([
 const STORE_SWITCH_KEYS = Object.values(STORE_SWITCHES);
 
 /**
- * Keys that are compared only if legacy sets them. The app's defaults for RL_SERVICE_TIMEOUT_MS and CORS_ORIGIN would
- * end training after 15 s and allow any origin. The data move checks the variables that enable the Postgres stores
- * against the running processes.
+ * Keys that are compared only if legacy sets them. The platform deliberately avoids the app's defaults for
+ * RL_SERVICE_TIMEOUT_MS (ends training after 15 s) and CORS_ORIGIN (allows any origin). The variables that enable the
+ * Postgres stores are checked by the data move instead, in the running processes.
  */
 const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...STORE_SWITCH_KEYS]);
 
@@ -67,7 +67,10 @@ const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CO
 const TOOL_KEY = /^((NEXT_PUBLIC_)?CONVEX|WORKER_LEASE)_/;
 const MARKET_KEY = /^((NEXT_PUBLIC_)?MARKET_(GOLD|CRYPTO)|BINGX_MARKET_DATA)_PAIRS$/;
 const FILE_KEY = /(?<!HEALTH)_PATH$/;
-/** An unexpanded variable, an unmatched quote, an escape, or a character from a wrong encoding or a word processor. */
+/**
+ * Matches env file values that may have been misread: those with an unexpanded variable, an unmatched quote, an escape,
+ * or a character from a wrong encoding or a word processor.
+ */
 const AMBIGUOUS_VALUE_PATTERN = /\$[\w{(]|^["'`]|[\\\uFFFD\u201C\u201D\u2018\u2019\p{Cf}\p{Cc}]/u;
 
 /**
@@ -99,7 +102,7 @@ function compareTuning(legacy: Variables, { tuning }: PlatformSettings): Setting
       const after = effectiveValue(entry, store ? String(inPostgres(tuning[section], store)) : tuning[section][key]);
       if (before === after) continue;
       const obstacle = findObstacle(entry, service, before);
-      // Services with the same difference share one record.
+      // Merge the services in which a key has identical legacy and platform values into one reported difference.
       const id = JSON.stringify([key, before, after, obstacle]);
       const fields = [...(differences.get(id)?.fields ?? []), `tuning.${section}`];
       differences.set(id, { key, fields, legacy: before, platform: after, obstacle });
@@ -115,7 +118,8 @@ function effectiveValue({ key, kind, default: fallback }: EnvEntry, written: str
   if (kind === "boolean")
     return /^(1|true|yes|on)$/i.test(value) ? "true" : /^(0|false|no|off|)$/i.test(value) ? "false" : value;
   if (kind === "int" || kind === "number") {
-    // The app's schema coerces an empty number to 0.
+    // An empty value means the default only for keys outside ENV_RANGES; for the others, the app's schema coerces it to
+    // 0.
     if (value === "" && !ENV_RANGES.some(({ keys }) => keys.includes(key))) return fallback;
     return Number.isFinite(Number(value)) ? String(Number(value)) : value;
   }
@@ -151,8 +155,8 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
     const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";
     return [{ key, fields: [`markets.${field}`], legacy: before.join(), platform: after.join(), obstacle }];
   };
-  // Unless the list of ingested pairs is set explicitly, legacy and the platform each ingest their gold and crypto
-  // pairs, whose differences are reported separately.
+  // Without an explicit list of pairs to ingest, the app ingests its gold and crypto pairs. Differences in those are
+  // reported under MARKET_GOLD_PAIRS and MARKET_CRYPTO_PAIRS.
   const sections = [...gold, ...crypto];
   const ingested = readPairs(legacy.BINGX_MARKET_DATA_PAIRS) ?? sections;
   const shown = (key: string, section: "gold" | "crypto"): SettingDifference[] =>

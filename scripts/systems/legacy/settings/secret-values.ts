@@ -4,14 +4,14 @@ import { SECRETS } from "../../../../contracts/secrets";
 const SECRET_NAME = /(^|_)(KEY|TOKEN|SECRET|PASSWORD|PASSWD|PASS|CREDENTIALS?|COOKIES?|SESSION|AUTH|WEBHOOK|DSN)(_|$)/i;
 
 const SECRET_SHAPES: readonly RegExp[] = [
-  // A URL with credentials, a query or a fragment; credentials without a scheme.
+  // Matches a URL with credentials, a query or a fragment, and `user:password@` without a scheme.
   /:\/\/\S*[@?#;]|\S:\S*@/,
-  // A URL whose path is itself the credential.
+  // Matches a URL whose path is itself the credential, such as a webhook.
   /:\/\/\S*\/(\w*hooks?|tokens?|keys?|secrets?|private)\/\S/i,
-  // Prefixes of well-known tokens.
+  // Matches the prefixes of well-known token formats, such as GitHub's and Vault's.
   /(^|[^a-z0-9])([sr]k[-_]|gh[opsur]_|github_pat_|glpat-|xox[a-z]-|hf_|hvs\.|tskey-|AKIA|AIza|eyJ|Bearer\s|-----BEGIN)/,
   /(key|token|secret|password|session\w*)\s*[=:]/i,
-  // A UUID.
+  // Matches a UUID, the format of Consul and Nomad tokens.
   /[0-9a-f]{8}(-[0-9a-f]{4}){3}-/i,
 ];
 
