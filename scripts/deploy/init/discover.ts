@@ -68,10 +68,7 @@ export interface DiscoveryContext extends DiscoverySources {
   readonly note: (text: string) => void;
 }
 
-/**
- * The tailnet tags that the app's plan for migrating to Nomad prescribes. Only one environment per tailnet can use
- * them.
- */
+/** The tailnet tags written for the default environment only, because environments on one tailnet cannot share tags. */
 const MIGRATION_PLAN_TAILNET_TAGS = {
   server: "tag:nomad-server",
   client: "tag:nomad-client",
